@@ -1,6 +1,6 @@
 /**
  * DuckDB in the node's process, behind the engine port: runs queries and transactions on an open
- * database (open-duckdb.ts) and turns its errors into the mesh's.
+ * database (open-duckdb.ts).
  */
 import duckdb from '@duckdb/node-bindings'
 import { anySignal } from '../../base/any-signal.ts'
@@ -17,13 +17,8 @@ import {
   readOnlyError,
 } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
-import {
-  cancelledError,
-  misjudgedReadError,
-  readOnlyTransactionError,
-  replicaError,
-} from '../engine-errors.ts'
-import { type EncodedStart, streamResult } from '../result-stream.ts'
+import { readOnlyTransactionError, replicaError } from '../engine-errors.ts'
+import type { EncodedStart } from '../result-stream.ts'
 import { runAsWriter } from './conflicts/run-as-writer.ts'
 import type { StatementSummary } from './conflicts/waiting-transaction.ts'
 import type { Writer } from './conflicts/writer.ts'
@@ -33,20 +28,14 @@ import type { EngineConnection } from './connections/engine-connection.ts'
 import { engineThreads } from './connections/engine-threads.ts'
 import { DuckDbTransaction, type TransactionStatement } from './connections/engine-transaction.ts'
 import { QueryRun } from './connections/query-run.ts'
+import { RunFailures } from './connections/run-failures.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
 import { kindOfWrite } from './file/schema-changes.ts'
-import { type NamedSql, writtenPositionBytes } from './names/released-names.ts'
-import { findFailureReason } from './results/failure-reason.ts'
-import { StreamBrokenError } from './results/open-result.ts'
+import type { NamedSql } from './names/released-names.ts'
+import { resultOf, withWarnings } from './results/engine-result.ts'
 import { ResultEncoder } from './results/result-encoder.ts'
-import {
-  isInterrupt,
-  isReadOnlyViolation,
-  readFailure,
-  sqlError,
-  type EngineFailure,
-} from './sql-error.ts'
+import { isReadOnlyViolation, readFailure } from './sql-error.ts'
 import { type Inspection, isShort, type StatementClassifier } from './statements/classifier.ts'
 import { checkMarks, type SchemaIdentity, versionOf } from './statements/check-marks.ts'
 import { describedSql, describeStatement } from './statements/description.ts'
@@ -62,15 +51,10 @@ import { ANY } from './statements/table-uses.ts'
 import { OrderDoubts, type OrderNotices } from '../files/order/order-doubts.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
-import { concernsColumns } from '../file-tables.ts'
 import { isolationLevelOf, readMarks, SERIALIZABLE_MARK } from '../../sql/isolation-marks.ts'
-import { maskSecrets } from '../../sql/secrets.ts'
 import { isStaleMark, SCHEMA_VERSION_QUERY } from '../../sql/column-marks.ts'
 import { NAMES_QUERY } from '../../sql/stored-names.ts'
 import { asksForRecord } from '../../sql/table-record.ts'
-
-/** Length of a statement in a log line. */
-const LOGGED_CHARS_MAX = 1_000
 
 export interface OwnBeginOptions extends BeginOptions {
   /** The transaction is known to change the schema later. */
@@ -110,6 +94,7 @@ export class Engine implements DuckDbEngine {
   readonly #instance: duckdb.Database
   readonly #classifier: StatementClassifier
   readonly #orderDoubts: OrderDoubts
+  readonly #failures: RunFailures
   readonly #pool: ConnectionPool
   /** A separate pool, so that long transactions do not keep queries waiting. */
   readonly #transactionPool: ConnectionPool
@@ -150,6 +135,13 @@ export class Engine implements DuckDbEngine {
     this.isReadOnly = writeRefusal === 'ERR_READ_ONLY'
     this.#writeRefusal = writeRefusal
     this.#log = options.log
+    this.#failures = new RunFailures({
+      engine: this,
+      tables,
+      log: options.log,
+      newRun: async (request, signal) =>
+        this.#runOn(await this.#pool.acquire(signal), request, signal),
+    })
     this.#isFollowed = options.isFollowed === true
     this.#isFile = tables === null && options.memory === undefined
   }
@@ -265,7 +257,7 @@ export class Engine implements DuckDbEngine {
     const { access, isWhole, isDescription, signal, onBegun, held } = execution
     const { outline, references, callsMacro } = request.inspection
     const run = this.#runOn(await this.#pool.acquire(signal), request, signal)
-    const fail = (error: unknown): Promise<MeshError> => this.#fail(run, request, error)
+    const fail = (error: unknown): Promise<MeshError> => this.#failures.end(run, request, error)
     const respond = ([start, encoder]: Started): EngineResult => {
       // The response does not wait for the connection's release.
       if (start.complete || signal.aborted) background(run.end())
@@ -415,7 +407,7 @@ export class Engine implements DuckDbEngine {
         const schema = writer?.schema ?? readSchema
         return this.#startInTransaction(statement, asStatement(request), writer, tables, schema)
       },
-      translate: (error) => this.#translate(error, signal, NO_STATEMENT),
+      translate: (error) => this.#failures.translate(error, signal, NO_STATEMENT),
     })
     // A reader whose version of the schema is unknown has one of its own.
     const isKnown = this.#isFile && before !== null && before === this.writers.schema
@@ -437,7 +429,11 @@ export class Engine implements DuckDbEngine {
     const fail = (error: unknown): Promise<MeshError> => {
       if (!isStaleMark(error)) statement.fail()
       const isWrite = !(error instanceof MeshError) && isReadOnlyViolation(readFailure(error))
-      return this.#fail(statement, request, isWrite ? readOnlyTransactionError({}, error) : error)
+      return this.#failures.end(
+        statement,
+        request,
+        isWrite ? readOnlyTransactionError({}, error) : error,
+      )
     }
     try {
       await this.#checkMarks(statement, request, schema, access)
@@ -498,52 +494,6 @@ export class Engine implements DuckDbEngine {
     return described
   }
 
-  /** Ends the run and returns the error to throw. */
-  async #fail(
-    run: Pick<QueryRun, 'end' | 'signal'>,
-    request: NamedRequest,
-    error: unknown,
-  ): Promise<MeshError> {
-    await run.end()
-    if (!(error instanceof StreamBrokenError) || run.signal.aborted)
-      return this.#translate(error, run.signal, request)
-    try {
-      const reason = await this.#findReason(request, run.signal)
-      if (reason !== null) return this.#refusalOf(reason, request, run.signal)
-    } catch (reason) {
-      return this.#translate(reason, run.signal, request)
-    }
-    this.#log.error(
-      { database: this.database, sql: maskSecrets(request.written.slice(0, LOGGED_CHARS_MAX)) },
-      `The engine ended a result of ${this.database} early, and a second run did not say why.`,
-    )
-    return new MeshError('ERR_INTERNAL', 'The engine ended the result early and gave no reason.', {
-      details: { kind: 'Unknown' },
-      nextStep: 'Send it again; if it recurs, look at the memory of the node that ran it.',
-    })
-  }
-
-  async #findReason(request: NamedRequest, signal: AbortSignal): Promise<EngineFailure | null> {
-    const run = this.#runOn(await this.#pool.acquire(signal), request, signal)
-    return await findFailureReason(run, request, async (sql) => {
-      return (await prepareStatement(run, { sql }, request)).statement
-    })
-  }
-
-  #translate(error: unknown, signal: AbortSignal, sql: NamedSql): MeshError {
-    if (error instanceof MeshError) return error
-    return this.#refusalOf(readFailure(error), sql, signal)
-  }
-
-  #refusalOf(failure: EngineFailure, sql: NamedSql, signal: AbortSignal): MeshError {
-    if (signal.aborted || isInterrupt(failure)) return cancelledError()
-    if (isReadOnlyViolation(failure))
-      return this.isReadOnly ? readOnlyError(this) : misjudgedReadError(this.database, this.role)
-    const { positionBytes: ran } = failure
-    const positionBytes = ran === null ? null : writtenPositionBytes(sql, ran)
-    return sqlError({ ...failure, positionBytes }, sql.written, this.#tables?.nextStepOf(failure))
-  }
-
   /** Returns the error for a refused write. The write has changed nothing. */
   #refuseWrite(): MeshError {
     return this.isReadOnly ? readOnlyError(this) : replicaError(this.database)
@@ -578,39 +528,4 @@ function asStatement(request: EngineRequest): EngineRequest {
   if (level === null) return request
   const mark = level === 'serializable' ? SERIALIZABLE_MARK : ''
   return { ...request, sql: `SELECT true AS "Success" WHERE false ${mark}` }
-}
-
-/** Adds the doubts about the tables that a statement has read. A description reads none. */
-function withWarnings(
-  result: EngineResult,
-  { references, isDescription }: Inspection,
-  held: HeldTables | undefined,
-  ofOrder: OrderNotices | undefined,
-): EngineResult {
-  if (references === null || isDescription === true) return result
-  const warnings = held?.warnings(references.read, ofOrder)
-  const relevant = warnings?.filter((warning) => concernsColumns(warning, references.columns)) ?? []
-  return relevant.length === 0 ? result : { ...result, warnings: relevant }
-}
-
-/** Builds the result of a started statement. Its batches end the run, however they end. */
-function resultOf(
-  run: Pick<QueryRun, 'end'>,
-  start: EncodedStart,
-  encoder: ResultEncoder,
-  fail: (error: unknown) => Promise<Error>,
-): EngineResult {
-  return streamResult({
-    start,
-    encoder,
-    finish: () => run.end(),
-    leave: () => {
-      encoder.close()
-      return run.end()
-    },
-    fail: (error) => {
-      encoder.close()
-      return fail(error)
-    },
-  })
 }

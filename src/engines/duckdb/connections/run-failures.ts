@@ -1,0 +1,93 @@
+/** Turns the failures of DuckDB's statements into the errors of the mesh. */
+import { MeshError } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { maskSecrets } from '../../../sql/secrets.ts'
+import { cancelledError, misjudgedReadError } from '../../engine-errors.ts'
+import { readOnlyError } from '../../engine.ts'
+import type { LiveTables } from '../../files/tables/live-tables.ts'
+import type { DuckDbEngine } from '../duckdb-options.ts'
+import { type NamedSql, writtenPositionBytes } from '../names/released-names.ts'
+import { findFailureReason } from '../results/failure-reason.ts'
+import { StreamBrokenError } from '../results/open-result.ts'
+import {
+  type EngineFailure,
+  isInterrupt,
+  isReadOnlyViolation,
+  readFailure,
+  sqlError,
+} from '../sql-error.ts'
+import { type NamedRequest, prepareStatement } from '../statements/open-statement.ts'
+import type { QueryRun } from './query-run.ts'
+
+/** Length of a statement in a log line. */
+const LOGGED_CHARS_MAX = 1_000
+
+export interface RunFailuresDeps {
+  readonly engine: Pick<DuckDbEngine, 'database' | 'kind' | 'role' | 'isReadOnly'>
+  readonly tables: LiveTables | null
+  readonly log: Log
+  /** Takes a connection on which to repeat a read whose result broke without a reason. */
+  readonly newRun: (request: NamedRequest, signal: AbortSignal) => Promise<QueryRun>
+}
+
+export class RunFailures {
+  readonly #deps: RunFailuresDeps
+
+  constructor(deps: RunFailuresDeps) {
+    this.#deps = deps
+  }
+
+  /** Ends the run and returns the error to throw. */
+  async end(
+    run: Pick<QueryRun, 'end' | 'signal'>,
+    request: NamedRequest,
+    error: unknown,
+  ): Promise<MeshError> {
+    await run.end()
+    if (!(error instanceof StreamBrokenError) || run.signal.aborted)
+      return this.translate(error, run.signal, request)
+    try {
+      const reason = await this.#findReason(request, run.signal)
+      if (reason !== null) return this.#refusalOf(reason, request, run.signal)
+    } catch (reason) {
+      return this.translate(reason, run.signal, request)
+    }
+    const { engine, log } = this.#deps
+    log.error(
+      { database: engine.database, sql: maskSecrets(request.written.slice(0, LOGGED_CHARS_MAX)) },
+      `The engine ended a result of ${engine.database} early, and a second run did not say why.`,
+    )
+    return new MeshError('ERR_INTERNAL', 'The engine ended the result early and gave no reason.', {
+      details: { kind: 'Unknown' },
+      nextStep: 'Send it again; if it recurs, look at the memory of the node that ran it.',
+    })
+  }
+
+  async #findReason(request: NamedRequest, signal: AbortSignal): Promise<EngineFailure | null> {
+    const run = await this.#deps.newRun(request, signal)
+    return await findFailureReason(run, request, async (sql) => {
+      return (await prepareStatement(run, { sql }, request)).statement
+    })
+  }
+
+  translate(error: unknown, signal: AbortSignal, sql: NamedSql): MeshError {
+    if (error instanceof MeshError) return error
+    return this.#refusalOf(readFailure(error), sql, signal)
+  }
+
+  #refusalOf(failure: EngineFailure, sql: NamedSql, signal: AbortSignal): MeshError {
+    if (signal.aborted || isInterrupt(failure)) return cancelledError()
+    const { engine } = this.#deps
+    if (isReadOnlyViolation(failure))
+      return engine.isReadOnly
+        ? readOnlyError(engine)
+        : misjudgedReadError(engine.database, engine.role)
+    const { positionBytes: ran } = failure
+    const positionBytes = ran === null ? null : writtenPositionBytes(sql, ran)
+    return sqlError(
+      { ...failure, positionBytes },
+      sql.written,
+      this.#deps.tables?.nextStepOf(failure),
+    )
+  }
+}

@@ -1,0 +1,44 @@
+/** Builds the result that the engine returns for a statement. */
+import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
+import { concernsColumns } from '../../file-tables.ts'
+import type { OrderNotices } from '../../files/order/order-doubts.ts'
+import type { HeldTables } from '../../files/tables/held-tables.ts'
+import { type EncodedStart, streamResult } from '../../result-stream.ts'
+import type { QueryRun } from '../connections/query-run.ts'
+import type { Inspection } from '../statements/classifier.ts'
+import type { ResultEncoder } from './result-encoder.ts'
+
+/** Adds the doubts about the tables that a statement has read. A description reads none. */
+export function withWarnings(
+  result: EngineResult,
+  { references, isDescription }: Inspection,
+  held: HeldTables | undefined,
+  ofOrder: OrderNotices | undefined,
+): EngineResult {
+  if (references === null || isDescription === true) return result
+  const warnings = held?.warnings(references.read, ofOrder)
+  const relevant = warnings?.filter((warning) => concernsColumns(warning, references.columns)) ?? []
+  return relevant.length === 0 ? result : { ...result, warnings: relevant }
+}
+
+/** Builds the result of a started statement. Its batches end the run, however they end. */
+export function resultOf(
+  run: Pick<QueryRun, 'end'>,
+  start: EncodedStart,
+  encoder: ResultEncoder,
+  fail: (error: unknown) => Promise<Error>,
+): EngineResult {
+  return streamResult({
+    start,
+    encoder,
+    finish: () => run.end(),
+    leave: () => {
+      encoder.close()
+      return run.end()
+    },
+    fail: (error) => {
+      encoder.close()
+      return fail(error)
+    },
+  })
+}
