@@ -81,3 +81,6 @@ export function namesDigest(found: readonly StoredName[]): string {
 async function* noBatches(): AsyncGenerator<never, void, void> {
   // A description has only a header.
 }
+
+/** The `details.reason` of the refusal to describe a read whose columns depend on the data. */
+export const COLUMNS_OF_DATA = 'columns-of-data'

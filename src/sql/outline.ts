@@ -157,12 +157,15 @@ function isValue(part: Part | undefined): boolean {
 
 /** Returns the names that may be calls of functions, in lower case. */
 export function calledNames(tokens: readonly SqlToken[]): Set<string> {
-  const names = new Set<string>()
-  tokens.forEach((token, index) => {
-    if (!isName(token) || !isMark(tokens[index + 1], '(')) return
-    if (!followsTableName(tokens, index + 1)) names.add(token.text.toLowerCase())
-  })
-  return names
+  return new Set(possibleCalls(tokens).map(({ text }) => text.toLowerCase()))
+}
+
+/** Returns each name before a parenthesis, unless it is certainly that of a table. */
+export function possibleCalls(tokens: readonly SqlToken[]): SqlToken[] {
+  return tokens.filter(
+    (token, at) =>
+      isName(token) && isMark(tokens[at + 1], '(') && !followsTableName(tokens, at + 1),
+  )
 }
 
 /** Matches the words before the name of a table that has a list of columns. */

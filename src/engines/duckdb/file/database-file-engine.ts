@@ -6,6 +6,7 @@ import type duckdb from '@duckdb/node-bindings'
 import { anySignal } from '../../../base/any-signal.ts'
 import { background } from '../../../base/background.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
+import { outlineSql, possibleCalls } from '../../../sql/outline.ts'
 import { firstWord } from '../../../sql/statements.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import { cancelledError, lockTimeoutError } from '../../engine-errors.ts'
@@ -416,9 +417,14 @@ export class DatabaseFileEngine extends Engine {
 }
 
 /**
- * Makes `FORCE CHECKPOINT` an ordinary one, which is repeated until the other writers have ended.
+ * Makes a forced checkpoint an ordinary one, which is repeated until the other writers have ended.
  * DuckDB's own would keep those from committing.
  */
 function withoutForce(sql: string): string {
-  return firstWord(sql, 'duckdb') === 'FORCE' ? sql.replace(/\bforce\b/gi, '     ') : sql
+  if (firstWord(sql, 'duckdb') === 'FORCE') return sql.replace(/\bforce\b/gi, '     ')
+  if (!/force_checkpoint/i.test(sql)) return sql
+  for (const { text, start, end } of possibleCalls(outlineSql(sql).tokens))
+    if (text.toLowerCase() === 'force_checkpoint')
+      sql = sql.slice(0, start) + 'checkpoint'.padStart(end - start) + sql.slice(end)
+  return sql
 }

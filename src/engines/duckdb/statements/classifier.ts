@@ -23,6 +23,7 @@ import { TableUseReader } from './table-uses.ts'
 import {
   calledNames,
   outlineSql,
+  possibleCalls,
   type SqlOutline,
   type SqlToken,
   statementCount,
@@ -34,6 +35,7 @@ import {
   checkNestedCopy,
   emptyStatement,
   explainPrefix,
+  isRefusedFunction,
   oneStatementOnly,
   pivotNeedsValues,
 } from './statement-policy.ts'
@@ -100,6 +102,8 @@ export interface Classifier {
 const CACHE_ENTRIES_MAX = 1024
 /** Longer statements are not cached. */
 const CACHED_CHARACTERS_MAX = 8192
+/** A statement is parsed again for at most this many names that look like refused calls. */
+const PROBES_MAX = 64
 const MACRO_DEPTH_MAX = 8
 /** Tables recorded for statistics; a statement rarely joins more. */
 const TABLES_MAX = 32
@@ -312,7 +316,7 @@ export class StatementClassifier implements Classifier {
     if (described === 0) return await this.#inspectRun(tokens, sql, shorten)
     const body = sql.slice(tokens[described]?.start ?? sql.length)
     const found = await this.#inspectRun(outlineSql(body).tokens, body, shorten)
-    if (found.isPivot === true) throw pivotNeedsValues()
+    if (found.isPivot === true) throw pivotNeedsValues(found.access === 'read')
     return { ...found, access: 'read', isDescription: true }
   }
 
@@ -379,8 +383,26 @@ export class StatementClassifier implements Classifier {
     }
     if (parsed > 1 || statements > 1) throw oneStatementOnly()
     checkKeywords(body)
-    this.#checkFunctions(calledNames(body))
+    if ([...calledNames(body)].some(isRefusedFunction)) await this.#checkCalls(text)
     return OTHER_STATEMENT
+  }
+
+  /**
+   * Refuses calls in a statement that has no tree. A function may have a schema before it. So a name
+   * that does not parse with one is an alias, or the operator GLOB.
+   */
+  async #checkCalls(sql: string): Promise<void> {
+    const { tokens } = outlineSql(sql)
+    let probes = 0
+    for (const call of possibleCalls(tokens)) {
+      const name = call.text.toLowerCase()
+      if (!isRefusedFunction(name) || !this.ownFunctions.known.has(name)) continue
+      const isQualified = tokens[tokens.indexOf(call) - 1]?.text === '.'
+      if (isQualified || ++probes > PROBES_MAX) checkFunctions([name])
+      const probe = `${sql.slice(0, call.start)} main.${sql.slice(call.start)}`
+      const { error_message: message = '' } = await this.#queue.run(() => this.#parse(probe))
+      if (!message.startsWith('syntax error')) checkFunctions([name])
+    }
   }
 
   /** A table or a macro may have a name such as `read_receipts`. @throws MeshError ERR_SQL */

@@ -7,6 +7,7 @@
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
 import { calledNames, followsTableName, type SqlToken } from '../../../sql/outline.ts'
+import { COLUMNS_OF_DATA } from '../../../query-protocol/description.ts'
 
 const SESSION =
   'Connections are shared: settings and prepared statements of a session are not kept. Send one complete statement.'
@@ -69,13 +70,16 @@ const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
  */
 const FILE_FUNCTION = /^(read_|parquet_|glob$|sniff_csv$|arrow_scan)|_external_resource(_type)?$/
 
+export function isRefusedFunction(name: string): boolean {
+  return FILE_FUNCTION.test(name) || REFUSED_FUNCTIONS.has(name)
+}
+
 /** @throws MeshError ERR_SQL */
 export function checkFunctions(names: Iterable<string>): void {
   for (const name of names) {
-    const isFile = FILE_FUNCTION.test(name)
-    if (isFile || REFUSED_FUNCTIONS.has(name))
+    if (isRefusedFunction(name))
       throw new MeshError('ERR_SQL', `the function ${name} is not allowed here`, {
-        nextStep: isFile
+        nextStep: FILE_FUNCTION.test(name)
           ? FILES
           : 'It would change the engine for everybody, or hide what is run; send the statement itself.',
         details: { kind: 'Permission' },
@@ -209,11 +213,15 @@ export function oneStatementOnly(): MeshError {
   })
 }
 
-export function pivotNeedsValues(): MeshError {
+/** `mayRun` tells the caller that it can learn the columns by running the statement. */
+export function pivotNeedsValues(mayRun: boolean): MeshError {
   return new MeshError(
     'ERR_SQL',
     'PIVOT without the values of its column cannot be described: its columns depend on the data',
-    { details: { kind: 'Parser' }, nextStep: 'Name the values: PIVOT … ON column IN (value, …).' },
+    {
+      details: { kind: 'Parser', ...(mayRun && { reason: COLUMNS_OF_DATA }) },
+      nextStep: 'Name the values: PIVOT … ON column IN (value, …).',
+    },
   )
 }
 

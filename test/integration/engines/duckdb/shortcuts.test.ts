@@ -18,6 +18,10 @@ const WRITES = [
   'EXPLAIN CREATE SEQUENCE bounded MINVALUE 1 MAXVALUE 9',
   'EXPLAIN ANALYSE DELETE FROM t WHERE false',
   'FORCE CHECKPOINT',
+  'FROM force_checkpoint()',
+  "DELETE FROM t WHERE b GLOB ('x' || '*') AND b NOT GLOB ('y')",
+  'CREATE TABLE aliased AS FROM range(1) query(a), (SELECT 1) AS read_csv(b)',
+  'MERGE INTO t USING (SELECT 0) query(a) ON t.a = query.a WHEN MATCHED THEN DELETE',
   'CREATE TABLE extensions (a INTEGER)',
   'UPDATE extensions AS e SET a = 1',
   'CREATE TABLE read_receipts (a INTEGER)',
@@ -42,6 +46,10 @@ const READS = [
   'PIVOT (PIVOT t CROSS JOIN range(2) ON b) ON a',
 ]
 const REFUSED = [
+  "INSERT INTO t FROM range(1) query(a), query('SELECT 1')",
+  "DELETE FROM t USING glob('*') WHERE b GLOB ('x')",
+  'CREATE TABLE u AS FROM t, LATERAL"query"(\'SELECT 1\')',
+  "MERGE INTO t USING query('SELECT 1') ON true WHEN MATCHED THEN DELETE",
   "INSERT INTO t VALUES (1, (FROM query('SELECT 1'))), (2, NULL)",
   "INSERT INTO t VALUES (1, now()), (2, NULL); SET TimeZone = 'UTC'",
   "INSERT INTO read_receipts FROM system.main.query('SELECT 1')",

@@ -68,3 +68,15 @@ describe.each(sampleDatabases)('with the database %s', (database) => {
     await sql.end()
   })
 })
+
+it('describes a PIVOT by its data, and never mislabels its columns later', async () => {
+  const { host, port } = sample
+  const sql = postgres({ host, port, database: sampleDatabases[0], username: 'mesh', max: 1 })
+  const pivot = () => sql`PIVOT votes ON word USING max(n)`
+  await sql`CREATE TABLE votes AS SELECT 'yes' AS word, 1 AS n`
+  expect((await pivot().describe()).columns).toMatchObject([{ name: 'yes' }])
+  expect([...(await pivot())]).toEqual([{ yes: 1 }])
+  await sql`UPDATE votes SET word = 'no'`
+  await expect(pivot()).rejects.toMatchObject({ code: '0A000' })
+  await sql.end()
+})

@@ -1,5 +1,6 @@
 /** Finds the types of a statement's parameters and columns before it runs. */
-import { cannotDescribe } from '../../../../../query-protocol/description.ts'
+import { MeshError } from '../../../../../base/errors.ts'
+import { cannotDescribe, COLUMNS_OF_DATA } from '../../../../../query-protocol/description.ts'
 import { valueType } from '../../encoding/types.ts'
 import { describeLockCalls } from '../locks/lock-calls.ts'
 import { withAnswers } from '../locks/lock-statement.ts'
@@ -19,7 +20,7 @@ export function* describe(state: SessionState, prepared: PreparedStatement): Ste
   const { descriptions } = state
   const key = `${String(prepared.typeIds)} ${state.settings.get('search_path')}\0${sql}`
   const described = descriptions.get(key) ?? (yield* ask(state, prepared))
-  descriptions.set(key, described)
+  if (described.isOfData !== true) descriptions.set(key, described)
   prepared.description = returnsRows ? described : { ...described, columns: null }
   return prepared.description
 }
@@ -31,9 +32,11 @@ function* ask(state: SessionState, prepared: PreparedStatement): Steps<Descripti
     return yield* perform({ kind: 'describe', sql: statement.sql, typeIds: prepared.typeIds })
   } catch (error) {
     const { returnsRows, mayWrite } = statement.command as QueryCommand
-    if (!cannotDescribe(error) || (returnsRows && mayWrite)) throw error
+    const isOfData = error instanceof MeshError && error.details['reason'] === COLUMNS_OF_DATA
+    if (!isOfData && (!cannotDescribe(error) || (returnsRows && mayWrite))) throw error
     const parameters = Array.from({ length: statement.parameters }, () => valueType('text').typeId)
-    return { parameters, columns: returnsRows ? yield* columnsByRunning(state, statement) : null }
+    const columns = returnsRows ? yield* columnsByRunning(state, statement) : null
+    return { parameters, columns, isOfData }
   }
 }
 

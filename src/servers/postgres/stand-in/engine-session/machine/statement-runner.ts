@@ -122,10 +122,14 @@ export function* open(state: SessionState, portal: Portal): Steps<Rows> {
   for (const warning of warnings) state.out.notice(warning)
   portal.rows = new QueryRows(cursor, columns)
   // The client would read the bytes of one type as those of another.
-  const described = mayWrite ? null : portal.prepared.description?.columns
+  const { description } = portal.prepared
+  const described = mayWrite ? null : description?.columns
   const isMisread = ({ isBinary, typeId }: RowColumn, at: number): boolean =>
     isBinary && typeId !== described?.[at]?.typeId
-  if (described && withFormats(columns, portal.formats).some(isMisread)) {
+  const hasOtherColumns =
+    description?.isOfData === true &&
+    JSON.stringify(description.columns) !== JSON.stringify(columns)
+  if (hasOtherColumns || (described && withFormats(columns, portal.formats).some(isMisread))) {
     state.descriptions.clear()
     throw new SessionError('0A000', 'cached plan must not change result type', {
       hint: 'Prepare the statement again, and cast its results.',

@@ -9,6 +9,8 @@ import type { ReportFields, RowColumn } from '../../../wire/server-messages.ts'
 
 /** The parameters and columns of a statement that did not run. */
 export interface Description {
+  /** Whether the columns change with the data, as those of a PIVOT do. */
+  readonly isOfData?: boolean
   /** PostgreSQL's type ids. */
   readonly parameters: readonly number[]
   /** Null for a statement without rows. */
