@@ -17,14 +17,18 @@ const mayName = new RegExp(
   String.raw`${DECISIONS_SCHEMA}|pg_temp_|\be'|'[^\S\n\r]*(?:[\n\r]|--)`,
   'i',
 )
+/** DuckDB's functions that show values of a table, whose name they take as a string. */
+const READS_BY_NAME =
+  /^(?:query_table|histogram(?:_values)?|duckdb_table_sample|pragma_storage_info)$/
+const schemaInString = new RegExp(`(?<=^|\\.)(?:${DECISIONS_SCHEMA}|${TEMPORARY_PATTERN})(?=\\.)`)
 
 export function isTemporarySchema(name: string | undefined): boolean {
   return temporaryName.test(name ?? '')
 }
 
 /**
- * Refuses a client's statement that names a hidden schema. A string is a name before a dot, and
- * after the word SCHEMA; elsewhere, it may filter a list of tables.
+ * Refuses a client's statement that names a hidden schema. A string is a name before a dot, after
+ * the word SCHEMA, and after a function such as `query_table`. Elsewhere, it may filter a list.
  * @param isOwn whether a temporary schema belongs to the client
  * @throws MeshError ERR_SQL
  */
@@ -35,15 +39,19 @@ export function refuseHiddenSchemas(
   if (!mayName.test(sql)) return
   const lexer = new SqlLexer(sql, 'duckdb')
   let isAboutSchemas = false
+  let readsByName = false
   let kind = lexer.next()
   while (kind !== null) {
     const { text, start } = lexer
     const isString = kind === 'string'
     const written = isString ? stringValue(text) : kind === 'name' ? nameValue(text) : text
-    const name = written?.toLowerCase() ?? ''
+    const whole = written?.toLowerCase() ?? ''
+    readsByName ||= READS_BY_NAME.test(whole)
+    const inner = readsByName ? schemaInString.exec(whole.replaceAll('"', ''))?.[0] : undefined
+    const name = inner ?? whole
     isAboutSchemas ||= lexer.keyword === 'SCHEMA'
     kind = lexer.next()
-    if (isString && !isAboutSchemas && !lexer.isMark('.')) continue
+    if (isString && inner === undefined && !isAboutSchemas && !lexer.isMark('.')) continue
     const details = { kind: 'Permission', position: start, started: 'no' } as const
     if (name === DECISIONS_SCHEMA)
       throw new MeshError('ERR_SQL', `the schema ${DECISIONS_SCHEMA} belongs to the mesh`, {
