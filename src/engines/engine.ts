@@ -168,6 +168,11 @@ export interface QueryEngine {
    */
   dataVersion?(): Promise<string | null>
   /**
+   * Whether a read uses a view, a function or a foreign table that can answer differently for the
+   * same data. Asked before a result is first reused. Absent: only the statement's text decides.
+   */
+  mayVary?(sql: string, signal: AbortSignal): Promise<boolean>
+  /**
    * Waits, briefly, until a read here sees the write at a position that any copy of the database
    * has reported. Returns the position for later calls, which names the newest timeline. Absent if
    * the engine has no positions: sessions then read where they wrote, for a time. If `read` is

@@ -4,8 +4,8 @@ import { withoutComments } from './statements.ts'
 /**
  * Functions and clauses of DuckDB and PostgreSQL that depend on randomness, the clock, sequences,
  * sessions, settings, server state, samples, or files and hosts outside the database. They match
- * anywhere in the text, even in a literal: a false match costs one run, a miss a wrong answer. Uses
- * inside views and functions are not seen.
+ * anywhere in the text, even in a literal: a false match costs one run, a miss a wrong answer. For
+ * uses inside views and functions, see engines/varying-names.ts.
  */
 const names = [
   'random',
@@ -17,6 +17,9 @@ const names = [
   'random_normal',
   'now',
   'today',
+  'tomorrow',
+  'yesterday',
+  'ago(?=\\s*\\()',
   'current_\\w+',
   'localtime\\w*',
   'get_current_\\w+',

@@ -98,6 +98,10 @@ export class ReplicatedEngine implements QueryEngine {
     return follower?.served === follower?.shown ? version : null
   }
 
+  async mayVary(sql: string, signal: AbortSignal): Promise<boolean> {
+    return (await this.replica.engine?.mayVary(sql, signal)) ?? true
+  }
+
   classify(sql: string, signal?: AbortSignal): Promise<Access> {
     return (this.#servedEngine ?? this.#parser).classify(sql, signal).catch(this.#handleError)
   }

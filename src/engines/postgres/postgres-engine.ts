@@ -338,6 +338,10 @@ export class Engine implements PostgresEngine {
     return this.#classifier.kindsOf(sql, codeVersion)
   }
 
+  mayVary(sql: string): Promise<boolean> {
+    return this.#classifier.mayVary(sql)
+  }
+
   codeVersion(): Promise<string | null> {
     return this.#classifier.codeVersion()
   }

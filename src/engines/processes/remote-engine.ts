@@ -38,6 +38,8 @@ import { firstWord } from '../../sql/statements.ts'
 import { cancelledError } from '../engine-errors.ts'
 import { setWatchdog } from '../../base/process/watchdog.ts'
 import { outlineSql } from '../../sql/outline.ts'
+import { runnerOf } from '../own-statements.ts'
+import { StoredDefinitions } from './stored-definitions.ts'
 
 export interface RemoteEngineDeps {
   readonly processes: EngineProcesses
@@ -110,6 +112,7 @@ export class RemoteEngine implements QueryEngine {
   readonly #spec: DatabaseSpec
   readonly #deps: RemoteEngineDeps
   readonly #statements = new LruMap<Classified>(STATEMENTS_MAX)
+  readonly #definitions = new StoredDefinitions()
   readonly #suspects: SuspectQueries
   readonly #readiness: FileReadiness
   readonly #retries = new Semaphore({
@@ -232,6 +235,11 @@ export class RemoteEngine implements QueryEngine {
     if (process === null) return null
     if (this.isReadOnly) return await process.ask('version', { database: this.#key })
     return `${this.#deps.generation ?? 0}.${this.#openings}.${this.#writes}`
+  }
+
+  /** Data files have neither views nor macros of users. */
+  async mayVary(sql: string, signal: AbortSignal): Promise<boolean> {
+    return !this.isReadOnly && (await this.#definitions.mayVary(sql, runnerOf(this, signal)))
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {

@@ -8,7 +8,7 @@ import type { QueryEngine } from '../../engines/engine.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 
 export interface DataVersionsDeps {
-  readonly engines: ReadonlyMap<string, Pick<QueryEngine, 'dataVersion'>>
+  readonly engines: ReadonlyMap<string, Pick<QueryEngine, 'dataVersion' | 'mayVary'>>
   /** Called before the callers continue. */
   readonly onVersion: (database: string, version: string) => void
   readonly clock: Clock

@@ -24,6 +24,8 @@ import type { QueryCoalescer } from './coalescing.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { DataVersions, type DataVersionsDeps } from './data-versions.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
+import { LruMap } from '../../base/core/lru-map.ts'
+import { unlessAborted } from '../../base/unless-aborted.ts'
 
 export interface SharedReadsDeps {
   readonly cache: ResultCache
@@ -51,10 +53,18 @@ export interface SharedRead {
 
 export type AnsweredBy = 'engine' | 'another-run' | 'cache'
 
+const VERDICTS_MAX = 4_096
+const VERDICT_CHARACTERS_MAX = 1 << 22
+const VERDICT_WAIT_MS = 2_000
+/** Matches the parameters that PostgreSQL reads as a time relative to its clock. */
+const RELATIVE_TIME = /^\s*(?:now|today|tomorrow|yesterday)\b/i
+
 export class SharedReads {
   readonly #deps: SharedReadsDeps
   readonly #timer: MachineTimer
   readonly #versions: DataVersions
+  /** The answers of `mayVary`, by the database, the generation of its data, and the statement. */
+  readonly #verdicts = new LruMap<Promise<boolean>>(VERDICTS_MAX, VERDICT_CHARACTERS_MAX)
 
   constructor(deps: SharedReadsDeps) {
     this.#deps = deps
@@ -97,6 +107,11 @@ export class SharedReads {
       this.#versions.isNamed(database) &&
       (await this.#versions.current(database, signal)) === null
     )
+      return { ...(await start(signal)), answeredBy: 'engine' }
+    // Only a read that comes again is worth a question to the engine.
+    const isRepeated = cache.isHeld(clock.nowMs(), key) || coalescer?.isJoinable(key, priority)
+    const verdict = isRepeated === true ? this.#mayVary(read) : undefined
+    if (verdict !== undefined && (await unlessAborted(verdict, signal)))
       return { ...(await start(signal)), answeredBy: 'engine' }
     const held = cache.lookup(clock.nowMs(), key)
     if (held !== null) return { ...replayed(held), answeredBy: 'cache' }
@@ -158,6 +173,24 @@ export class SharedReads {
       : null
   }
 
+  /** Returns undefined for an engine that does not judge its views and functions. */
+  #mayVary({ database, sql }: SharedRead): Promise<boolean> | undefined {
+    const { cache, engines } = this.#deps
+    const key = `${database}\0${cache.generation(database)}\0${sql}`
+    const verdict =
+      this.#verdicts.get(key) ??
+      engines
+        ?.get(database)
+        ?.mayVary?.(sql, AbortSignal.timeout(VERDICT_WAIT_MS))
+        .catch(() => {
+          // The read then runs by itself, and reports what is wrong with the engine.
+          this.#verdicts.delete(key)
+          return true
+        })
+    if (verdict !== undefined) this.#verdicts.set(key, verdict)
+    return verdict
+  }
+
   /** Null if the read must not be shared. */
   #keyOf({
     database,
@@ -172,7 +205,9 @@ export class SharedReads {
     const scope = takesServerRows(formats)
       ? 'server rows'
       : `${timeZone}${dividesIntegers ? ' integers' : ''}`
-    return (cache.isOn || coalescer !== null) && !mayBeVolatile(sql)
+    return (cache.isOn || coalescer !== null) &&
+      !mayBeVolatile(sql) &&
+      !parameters.some((value) => typeof value === 'string' && RELATIVE_TIME.test(value))
       ? resultKey({
           database,
           sql,

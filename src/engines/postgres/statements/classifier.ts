@@ -168,6 +168,14 @@ export class StatementClassifier {
     return this.#version.ask()
   }
 
+  /** Implements `QueryEngine.mayVary`. @throws MeshError ERR_NOT_SERVING */
+  async mayVary(sql: string): Promise<boolean> {
+    const version = await this.codeVersion()
+    const map = version !== null && (await this.#code.catchUp(version)) ? this.#code.map : null
+    if (map === null) throw new MeshError('ERR_NOT_SERVING', 'the server has not listed its code')
+    return map.mayVary(sql)
+  }
+
   async #areReads(functions: readonly string[]): Promise<boolean> {
     if (functions.length === 0) return true
     await this.#code.effectsOf({ functions, tables: [] })

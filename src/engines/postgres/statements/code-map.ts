@@ -3,6 +3,8 @@
  * Each name has the effects of all that its code names in turn. Schemas and overloads are not told
  * apart, so the map errs towards an effect.
  */
+import { mayBeVolatile } from '../../../sql/volatile-sql.ts'
+import { type Definition, varyingTest } from '../../varying-names.ts'
 import { isHarmlessFunction, showsEscape } from '../read-only/harmless-code.ts'
 import {
   LASTING_FUNCTIONS,
@@ -122,8 +124,11 @@ export class CodeMap {
   readonly settingNames: readonly string[]
   /** The settings that the code may make for a transaction, in the order for setting them. */
   readonly transactionSettings: readonly string[]
+  readonly #objects: readonly StoredObject[]
+  #mayVary: ((sql: string) => boolean) | undefined
 
   constructor(objects: readonly StoredObject[]) {
+    this.#objects = objects
     const users = new Map<string, string[]>()
     const uses = (user: string, name: string): void => {
       if (!users.has(name)) users.set(name, [])
@@ -185,6 +190,11 @@ export class CodeMap {
     this.all = [...this.#effects.values()].reduce((all, effects) => all | effects, 0)
     this.settingNames = [...settingNames]
     this.transactionSettings = [...localNames, ...CONTEXT_SETTINGS]
+  }
+
+  /** Whether the code behind a read's names can answer differently for the same data. */
+  mayVary(sql: string): boolean {
+    return (this.#mayVary ??= varyingTest(this.#objects.flatMap(definitionOf)))(sql)
   }
 
   /** Whether a function of this name may write. */
@@ -254,6 +264,18 @@ export function stateShownBy(code: string): number {
     (configures || SET_OR_LISTEN.test(both) ? Effect.leavesState : 0) |
     (COMMITS.test(both) ? Effect.commits : 0)
   )
+}
+
+/** An object without code is a volatile function, a sequence, or a foreign or unlogged table. */
+function definitionOf([kind, written, code]: StoredObject): Definition[] {
+  if (kind === 'trigger' || kind === 'fires' || kind === 'write') return []
+  const lower = written.toLowerCase()
+  const name = kind === 'volatile' || kind === 'operator' ? keyOf(kind, lower) : lower
+  const varies =
+    code === null
+      ? kind === 'volatile' || kind === 'primary' || kind === 'opaque'
+      : kind !== 'cascade' && (mayBeVolatile(code) || /\bexecute\b/i.test(code))
+  return [{ name, code: code ?? '', varies }]
 }
 
 function mayDoAnything(kind: StoredObject[0], name: string, code: string | null): boolean {

@@ -82,6 +82,8 @@ WITH stored AS (
   ) FROM trees JOIN pg_class ON oid = relation
   UNION ALL SELECT kind, relname, CASE WHEN tree ~ '${TIME_KEYWORD}' THEN 'now(' ELSE 'current_date' END
     FROM trees JOIN pg_class ON oid = relation WHERE tree ~ '${TIME_KEYWORD}|${DATE_KEYWORD}|${TEXT_TO_TIME}'
+  UNION ALL SELECT kind, relname, 'tablesample' FROM trees JOIN pg_class ON oid = relation
+    WHERE tree LIKE '%{TABLESAMPLECLAUSE %'
   UNION ALL SELECT kind, relname, 'transaction_read_only' FROM trees JOIN pg_class ON oid = relation
     WHERE tree ~ '${bytesOf('transaction_read_only')}|${bytesOf('in_hot_standby')}'
   UNION ALL SELECT 'read', relname, pg_get_ruledef(rule.oid)

@@ -13,7 +13,7 @@ import { silentLog } from '../../../support/log.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 import { until } from '../../../support/processes/nodes.ts'
 
-const sql = 'SELECT count(*) FROM numbers'
+const COUNT = 'SELECT count(*) FROM numbers'
 
 describe.skipIf(postgresBin === null)('cached results of a PostgreSQL server', () => {
   let primary: TestServer
@@ -38,7 +38,7 @@ describe.skipIf(postgresBin === null)('cached results of a PostgreSQL server', (
       engines: new Map([['numbers', engine]]),
       clock: new VirtualClock(),
     })
-    return async (): Promise<string> => {
+    return async (sql = COUNT): Promise<string> => {
       const answer = await shared.execute({
         database: 'numbers',
         sql,
@@ -60,6 +60,22 @@ describe.skipIf(postgresBin === null)('cached results of a PostgreSQL server', (
     await Promise.all(engines.map((engine) => engine.close()))
     await replica.remove()
     await primary.remove()
+  })
+
+  it('are not used where a view or a function hides the clock, chance or a sequence', async () => {
+    await primary.sql(`CREATE SEQUENCE s; CREATE VIEW inner_view AS SELECT '1'::text AS n;
+      CREATE FUNCTION f() RETURNS text STABLE LANGUAGE sql AS 'TABLE inner_view';
+      CREATE VIEW "a view" AS SELECT f(); CREATE EXTENSION file_fdw;
+      CREATE SERVER files FOREIGN DATA WRAPPER file_fdw; CREATE TABLE parent (n text);
+      CREATE FOREIGN TABLE far () INHERITS (parent) SERVER files OPTIONS (filename 'PG_VERSION')`)
+    const read = readsOf(await open(primary))
+    const again = (): Promise<string> => read('TABLE "a view"').then(() => read('TABLE "a view"'))
+    await until('a cached result', async () => (await again()) === 'cache 1')
+    for (const value of ['localtime', 'random()', '(SELECT log_cnt FROM s)', '(TABLE parent)']) {
+      await primary.sql(`CREATE OR REPLACE VIEW inner_view AS SELECT ${value}::text AS n`)
+      await again()
+      expect(await again(), value).toMatch(/^engine/)
+    }
   })
 
   it('are used until another client commits', async () => {
