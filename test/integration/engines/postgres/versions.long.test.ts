@@ -131,7 +131,7 @@ describe.skipIf(postgresBin === null)('cached results of a PostgreSQL server', (
 
   it('are used at a replica until it has replayed the next commit', async () => {
     const read = readsOf(await open(replica))
-    const count = (): Promise<string> => replica.sql(sql)
+    const count = (): Promise<string> => replica.sql(COUNT)
     await until('the replica to have caught up', async () => (await count()) === '10')
     await read()
     await replica.sql('SELECT pg_wal_replay_pause()')
