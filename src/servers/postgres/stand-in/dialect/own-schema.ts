@@ -31,7 +31,9 @@ export function qualifyOwnSchema(sql: string, schema: string | null): string {
       return
     }
     const isFirst = name === schema && text.text(at - 1) !== '.' && text.text(at + 1) === '.'
-    const isSchemaItself = name === schema && text.text(1) === 'schema' && at > 1
+    // DROP SCHEMA is the exception: there, DuckDB finds the longer name ambiguous.
+    const isSchemaItself =
+      name === schema && text.text(0) !== 'drop' && text.text(1) === 'schema' && at > 1
     if (isSchemaItself || (isFirst && text.text(at + 2) !== schema)) text.before(at, prefix)
   })
   return text.toString()
