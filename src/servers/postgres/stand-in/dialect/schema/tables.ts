@@ -196,8 +196,11 @@ export function readTables(objects: EngineObjects): Table[] {
   return objects.tables.map((object) => {
     const name = nameOf(object, 'table_name')
     const key = tableKey(name)
-    const record = readRecord(object['comment'])
     const isOutline = objects.detailed?.has(name.name) === false
+    const stored = readRecord(object['comment'])
+    const record = isOutline
+      ? stored
+      : reconciled(stored, columns.get(key) ?? [], constraints.get(key) ?? [])
     return {
       schema: name.schema,
       name: name.name,
@@ -233,6 +236,46 @@ export function storedNamesOf(objects: EngineObjects): StoredNames {
     objects[`${kind}s`].map((each) => ({ kind, ...nameOf(each, `${kind}_name`) })),
   )
   return indexNames([...ofTables, ...others])
+}
+
+const NAMED_CHECK =
+  /^CASE +WHEN \((.*)\) THEN \("?error"?\('new row violates check constraint "(.*)"'\)/s
+const LENGTH_CHECK = /error"?\('value too long for type character( varying)?\((\d+)\)'/
+
+/**
+ * Corrects a record by DuckDB's own checks and types, because other clients than the port rename,
+ * drop and convert columns without updating it.
+ */
+function reconciled(
+  record: TableRecord,
+  columns: readonly EngineObject[],
+  constraints: readonly EngineObject[],
+): TableRecord {
+  if (columns.length === 0) return record
+  const types = new Map(columns.map((each) => [each['column_name'], String(each['data_type'])]))
+  const checks = new Map<string, Pick<Constraint, 'columns' | 'expression'>>()
+  const notes = record.columns.map((note) => {
+    const { name = '', schema } = note.declared ?? {}
+    const holder = name === 'jsonb' ? 'JSON' : name.startsWith('time') ? 'TIME' : 'VARCHAR'
+    const fits = schema !== undefined || types.get(note.name)?.startsWith(holder) === true
+    return fits ? note : { ...note, declared: undefined }
+  })
+  for (const { expression, constraint_column_names: used } of constraints) {
+    const names = [...new Set(textsOf(used))]
+    const [, violation, check] = NAMED_CHECK.exec(String(expression)) ?? []
+    if (check !== undefined)
+      checks.set(check.replaceAll("''", "'"), { columns: names, expression: `(NOT ${violation})` })
+    const [, varying, size] = LENGTH_CHECK.exec(String(expression)) ?? []
+    if (size === undefined) continue
+    const type = varying ? { name: 'varchar' } : { name: 'bpchar', isExact: true as const }
+    // The first note of a column counts, so this one serves only a renamed column.
+    notes.push({ name: names[0] ?? '', declared: { ...type, size: Number(size), isArray: false } })
+  }
+  const current = record.constraints.flatMap((each) => {
+    if (each.kind !== 'c' || each.columns.every((name) => types.has(name))) return each
+    return checks.has(each.name) ? { ...each, ...checks.get(each.name) } : []
+  })
+  return { ...record, columns: notes, constraints: current }
 }
 
 function outlineColumn({ name, declared, sequence }: TableRecord['columns'][number]): Column {
