@@ -56,6 +56,46 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
       await expectEqual(judge, String.raw`INSERT INTO t VALUES ('\x89504e47')`)
     }))
 
+  it('keeps the checks of columns that another kind of client has renamed or dropped', () =>
+    withJudge(server, async (judge, node) => {
+      await judge.prepare(
+        'CREATE TABLE t (j jsonb, v varchar(3), a int CONSTRAINT x CHECK (a > 0), b int CONSTRAINT y CHECK (b > 0))',
+      )
+      for (const action of ['RENAME v TO w', 'RENAME a TO c', 'DROP b', 'ALTER j TYPE text']) {
+        await judge.postgres.require(`ALTER TABLE t ${action}`)
+        await collect((await node.query(`ALTER TABLE t ${action}`, { database: 'shop' })).rows())
+      }
+      await expectEqual(
+        judge,
+        "SELECT conname, conkey FROM pg_constraint WHERE conrelid = 't'::regclass",
+        'ALTER TABLE t ADD UNIQUE (c)',
+        "SELECT data_type, character_maximum_length FROM information_schema.columns WHERE table_name = 't'",
+      )
+      expect((await judge.port.ask("INSERT INTO t (w) VALUES ('long')")).code).toBe('22001')
+      expect((await judge.port.ask('INSERT INTO t (c) VALUES (0)')).code).toBe('23514')
+    }))
+
+  it('warns where it runs what PostgreSQL would refuse', () =>
+    withJudge(server, async ({ port }) => {
+      await port.require(`CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY, n int, v text);
+        CREATE TABLE "Big" (n int); CREATE SCHEMA other`)
+      const year = "strftime(now(), '%Y')"
+      const warnings = {
+        [`INSERT INTO t VALUES (DEFAULT, '19.0', '1.5' || ${year})`]: /^$/,
+        [`INSERT INTO t VALUES (7, 1, ${year})`]: /ignores GENERATED ALWAYS/,
+        [`INSERT INTO t (v, n) VALUES (${year}, '19.99')`]: /rounds a text/,
+        "/* bound */ UPDATE t SET n = '19.99' WHERE even(n) > 0": /rounds a text/,
+        [`SELECT '19.99'::int, ${year}`]: /is rounded/,
+        'SELECT 1 FROM T, public."Big"': /^$/,
+        'TABLE big': /would not find "big"/,
+        'TABLE public."T"': /would not find "public.T"/,
+        'SET search_path = other; WITH t AS (SELECT 1) TABLE t': /^$/,
+        'TABLE t': /would not find "t"/,
+      }
+      for (const [sql, warning] of Object.entries(warnings))
+        expect.soft((await port.require(sql)).warnings.join(), sql).toMatch(warning)
+    }))
+
   it('translates statements that are too long for the parser', () =>
     withJudge(server, async (judge) => {
       const ids = Array.from({ length: 3000 }, (_, id) => id)

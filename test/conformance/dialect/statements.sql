@@ -169,3 +169,46 @@ ALTER TABLE pairs ALTER a DROP DEFAULT, ALTER a TYPE bigint USING a + 1, ALTER a
 DROP TYPE side CASCADE
 -- equal
 SELECT * FROM pairs
+CREATE SCHEMA shop
+CREATE SCHEMA IF NOT EXISTS shop
+CREATE TABLE shop.inside (id serial)
+DROP SCHEMA shop CASCADE
+SELECT count(*) FROM pg_namespace WHERE nspname = 'shop'
+CREATE TABLE blanks (n int, word varchar(3))
+INSERT INTO blanks VALUES (NULL, NULL), (1, 'é     ')
+/* bound */ INSERT INTO blanks VALUES (2, 'abc  ')
+INSERT INTO blanks SELECT 3, unnest(ARRAY['a', 'b    '])
+UPDATE blanks SET word = word || '  '
+SELECT to_json(b), a FROM pairs LEFT JOIN blanks b ON b.n IS NULL
+SELECT to_json(blanks), to_json(q) FROM blanks FULL JOIN (SELECT NULL::int AS n) q USING (n)
+SELECT count(q), count(b) FROM blanks b RIGHT JOIN pairs ON b.n = a LEFT JOIN LATERAL (SELECT nullif(a, a)) q ON true
+SELECT upper('éa' COLLATE "C"), lower('ÉA' || word COLLATE "POSIX"), upper(word), word COLLATE "C" ILIKE 'É%' FROM blanks
+SELECT upper(w), upper(w COLLATE "default"), upper(coalesce(NULL, w)) FROM (SELECT trim(word COLLATE "C") AS w FROM blanks) q
+SELECT w, w ~* 'Σ', w ~* 'ς', w ~* '[Α-Ω-]', w ~* '[^r-t]', w ~* '\u03a3|k', w ~* '[[:upper:]]' FROM unnest('{ς,σ,Σ,ſ,S,K,-}'::text[]) w
+SELECT t::timestamp, t::timestamptz, t::time FROM unnest('{2020-01-01 10:00:00.1234567,2020-12-31 23:59:59.9999999,2020-01-01 10:00:00.0000025,2020-01-01 10:00:00.5}'::text[]) t
+SELECT n, width_bucket(n, 0, 3000000000000000000, 3), width_bucket(-n, 0, -3000000000000000000, 3) FROM (VALUES (999999999999999999.9), (1000000000000000000)) v (n)
+SELECT i, c, width_bucket(i / 100::float8, 0.1, 0.7, c), width_bucket(i / 100::float8, 0.9, 0, c) FROM generate_series(0, 90) i, generate_series(1, 12) c
+SELECT i / n, interval '1 month' / n, interval '30 days' / n FROM unnest('{1 month,30 days,720 hours,1 mon -30 days}'::interval[]) i, generate_series(1, 7) n
+CREATE TABLE days AS SELECT timestamptz '2020-03-07 12:00' + n * interval '1 day' AS d FROM generate_series(0, 40) n
+SELECT d::date + interval '1 month', d::date + interval '30 days', max(d + '1 day'), max(d + '24 hours') FROM days GROUP BY 1, d::date + interval '30 days'
+/* bound */ SELECT d::date + '1 month'::interval, d::date + '30 days'::interval FROM days
+SELECT a.d + '1 month', b.d, (SELECT count(*) FROM days WHERE d > a.d - interval '30 days') FROM days a LEFT JOIN days b ON b.d = a.d + '1 month' OR b.d = a.d + '30 days'
+SELECT * FROM generate_series(date '2020-02-01' + interval '1 month', date '2020-02-01' + interval '30 days', '1 day')
+SELECT a, json_agg(blanks ORDER BY word) FROM pairs LEFT JOIN blanks ON n > a GROUP BY a
+SELECT to_json(blanks) FROM pairs LEFT JOIN blanks ON n IS NULL FOR UPDATE OF pairs
+CREATE SEQUENCE shared
+CREATE TABLE twice (a int DEFAULT nextval('shared'), b int DEFAULT nextval('shared'), c int)
+INSERT INTO twice (c) VALUES (1)
+INSERT INTO twice (b) VALUES (1), (2)
+SELECT n FROM (SELECT nextval('shared') AS n) q
+ALTER SEQUENCE shared RESTART
+BEGIN
+-- warned
+ALTER SEQUENCE shared RESTART
+-- equal
+COMMIT
+-- warned
+INSERT INTO twice (c) VALUES (1), (2)
+SELECT count(*) FROM (SELECT nextval('shared') AS n) q
+CREATE VIEW locking AS SELECT n FROM blanks FOR UPDATE
+SELECT initcap(word COLLATE "C") FROM blanks

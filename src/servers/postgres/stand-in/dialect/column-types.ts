@@ -30,7 +30,7 @@ import {
 import { quotientsOfView, viewDigest } from '../../../../sql/view-quotients.ts'
 import { textRows } from '../catalog/engine-objects.ts'
 import { changesRows, userTriggersQuery } from './schema/foreign-keys.ts'
-import { type NumberedTable, numberedColumns } from './schema/sequence-draws.ts'
+import { numberedColumns } from './schema/sequence-draws.ts'
 import type { TableRecord } from './schema/tables.ts'
 import type { Relation } from './typed/context.ts'
 import { asQuotient } from './typed/stored-quotients.ts'
@@ -39,7 +39,7 @@ import { typeOfColumn } from './typed/types.ts'
 /** Engines before 0.5 check only some marks, and none in a transaction. */
 const OLDER_COPIES_CACHED_MS = 10_000
 
-export interface KnownRelation extends Relation, NumberedTable {
+export interface KnownRelation extends Relation {
   /** The comment by which the engine checks that all this still holds. */
   readonly mark: string
   /** Null unless the database had copies of older versions. */
@@ -214,7 +214,7 @@ export class ColumnTypes {
 }
 
 /** A user's trigger may call any sequence, and DuckDB refuses RETURNING beside some triggers. */
-async function numberedIn(name: string, sql: string, ask: Ask): Promise<NumberedTable['numbered']> {
+async function numberedIn(name: string, sql: string, ask: Ask): Promise<Relation['numbered']> {
   const numbered = numberedColumns(sql)
   if (numbered === null || numbered.length === 0) return numbered
   const [schema, table] = recordParameters(name)

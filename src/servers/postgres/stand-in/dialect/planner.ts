@@ -55,11 +55,13 @@ import type { ClientParameters } from './typed/parameters.ts'
 import {
   isAboutRows,
   isOwnFunction,
+  leaveUntranslated,
   mayChangeData,
   refusalOf,
   type Translation,
   translateStatement,
 } from './typed/translate.ts'
+import { storingChanges } from './typed/statements/own-changes.ts'
 import { QUOTIENT_AS_FLOAT } from './typed/stored-quotients.ts'
 import { UNKNOWN } from './typed/types.ts'
 
@@ -75,6 +77,7 @@ const VERSION = '15.0'
 interface Statement extends Parsed {
   /** Whether PostgreSQL may run it, and it is about the rows of the database. */
   readonly isTyped: boolean
+  readonly storesValues: boolean
   readonly needsTables: boolean
   readonly uses: readonly NameUse[]
 }
@@ -197,7 +200,11 @@ export class Planner {
         record !== undefined && !inspection.postgresServers.ownerOf(database).hasOlderCopies
       const afterwards = isNew ? await this.#qualified(record) : undefined
       const isLost = record !== undefined && !isNew && (plan.typed?.quotients?.length ?? 0) > 0
-      const warnings = [...(plan.warnings ?? []), ...(isLost ? [QUOTIENT_AS_FLOAT] : [])]
+      const warnings = [
+        ...(resolved.warnings ?? []),
+        ...(plan.warnings ?? []),
+        ...(isLost ? [QUOTIENT_AS_FLOAT] : []),
+      ]
       return { ...forClient(plan, resolved, nameMarks), afterwards, warnings }
     })
   }
@@ -312,8 +319,14 @@ export class Planner {
         : { kind: 'mesh', sql }
     if (statement.sql !== sql && !isAboutRows(statementOf(parsed.tree)))
       return planStatement(sql, await this.#shared.parser.tree(this.#deps.database, sql), facts)
-    if (!statement.isTyped || request === undefined) return await respell()
-    const [translation, marks, tables] = await this.#translate(sql, parsed, facts, request)
+    const { isTyped, storesValues } = statement
+    if (!(isTyped || storesValues) || request === undefined) return await respell()
+    const [translation, marks, tables] = await this.#translate(
+      sql,
+      { tree: parsed.tree, isTyped },
+      facts,
+      request,
+    )
     const { warnings, values, typeIds, quotients } = translation
     if (translation.sql === null) {
       const plan = await respell()
@@ -380,7 +393,7 @@ export class Planner {
   /** Translates again whenever it has asked for a table. Also returns the marks for the engine. */
   async #translate(
     sql: string,
-    { tree }: Parsed,
+    { tree, isTyped }: Pick<Statement, 'tree' | 'isTyped'>,
     facts: SessionFacts,
     request: ResolvedRequest,
   ): Promise<readonly [Translation, string, ReadonlyMap<string, KnownRelation>?]> {
@@ -421,7 +434,7 @@ export class Planner {
       let doubted: Subject[]
       try {
         return [
-          translateStatement(statement, environment, request),
+          (isTyped ? translateStatement : leaveUntranslated)(statement, environment, request),
           this.#marks([...used.relation.values(), ...used.type.values()]),
           used.relation,
         ]
@@ -464,6 +477,7 @@ function inspect(parsed: Parsed): Statement {
   return {
     ...parsed,
     isTyped: isOfRows && ![...named.functions].some(isOwnFunction),
+    storesValues: isOfRows && storingChanges(tree).length > 0,
     needsTables: isOfRows && needsTables(tree, text),
     uses: isCatalog ? [] : nameUsesOf(statementOf(tree), text),
   }

@@ -27,6 +27,10 @@ const MEANINGS: readonly Meaning[] = [
     new RegExp(String.raw` substr(?:ing)? \( ${TOKENS}(?:,|from) - `),
     'a negative start counts from the end of the text',
   ],
+  [
+    /'\.' (?:::|as) (?:int[248]?|integer|smallint|bigint) /,
+    'a text with a fraction is rounded to an integer',
+  ],
   [castTo('float'), 'float has 4 bytes'],
   [castTo('(?:numeric|decimal)'), 'numeric has 3 decimal places'],
   [/'\\x'/, '\\x stands before one byte only'],
@@ -40,10 +44,11 @@ const UNLESS_RESPELLED: readonly Meaning[] = [
   [/ !?~ '/, '~ must match the whole text'],
   [/ similar to /, 'SIMILAR TO takes a regular expression'],
 ]
-const MAY_MATCH = /[\\[~]|like|substr|float|numeric|decimal|extract|date_part|similar|\$/i
+const MAY_MATCH = /[\\[~]|like|substr|float|numeric|decimal|extract|date_part|similar|\$|\d'/i
 
 function stringOutline(text: string): string {
   if (/^(?:e?')?\\+x[\da-f]{4,}'?$/i.test(text)) return String.raw`'\x'`
+  if (/^'?[-+]?\d*\.0*[1-9]\d*'?$/.test(text)) return "'.'"
   if (/^'epoch'$/i.test(text)) return 'epoch'
   return text.includes('\\') ? String.raw`'\'` : "''"
 }
@@ -79,9 +84,13 @@ export function twoMeaningsIn(
   const outline = outlineOf(sql, values)
   return [...MEANINGS, ...(isRespelled ? [] : UNLESS_RESPELLED)]
     .filter(([pattern]) => pattern.test(outline))
-    .map(([, meaning]) => ({
-      kind: 'remark',
-      message: `this statement runs as DuckDB's SQL, in which ${meaning}`,
-      hint: `Use only PostgreSQL's syntax and functions. ${DIALECT_HINT}`,
-    }))
+    .map(([, meaning]) => ownSqlWarning(meaning))
+}
+
+export function ownSqlWarning(meaning: string): Difference {
+  return {
+    kind: 'remark',
+    message: `this statement runs as DuckDB's SQL, in which ${meaning}`,
+    hint: `Use only PostgreSQL's syntax and functions. ${DIALECT_HINT}`,
+  }
 }

@@ -15,6 +15,7 @@ import { SessionError } from '../../../session-error.ts'
 import { cannotTell, unsupported } from '../schema/draft.ts'
 import { isSpellingOf } from '../schema/tables.ts'
 import { nameParts, StatementText } from '../syntax/statement-text.ts'
+import type { Difference } from '../typed/context.ts'
 import { nameSql } from '../typed/sql-text.ts'
 import type { NameUse } from './name-uses.ts'
 
@@ -36,6 +37,8 @@ export interface Resolved {
   readonly newTable: readonly [string, string] | null
   /** The quoted names of the tables that it uses, whose columns a new table may take over. */
   readonly quoted: readonly string[]
+  /** The warnings about tables that a read finds, and PostgreSQL would not. */
+  readonly warnings?: readonly Difference[]
 }
 
 /** Takes the place of a name after IF EXISTS by which only DuckDB would find an object. */
@@ -67,7 +70,8 @@ export function resolveNames(
       text.before(at, `${nameSql(parts[0] as string)}.`)
     else text.replace(at, at + 2 * written.length - 2, name)
   }
-  return { text, values, newTable: resolver.newTable, quoted: resolver.quoted }
+  const { newTable, quoted, warnings } = resolver
+  return { text, values, newTable, quoted, warnings }
 }
 
 function typedName(sql: string, { at, parts }: NameUse): string {
@@ -80,6 +84,7 @@ class Resolver {
   typed = (): string => ''
   newTable: Resolved['newTable'] = null
   readonly quoted: string[] = []
+  readonly warnings: Difference[] = []
   readonly #scope: NameScope
   /** The schema of the object that is defined. DuckDB looks there first for names within it. */
   #home: string | undefined
@@ -105,7 +110,12 @@ class Resolver {
       )
     if (kind === 'schema') return this.#schema(use, name)
     if (role === 'create') return this.#created(use, name, written)
-    if (!isChange && written !== undefined) return null
+    if (!isChange && written !== undefined) {
+      if (dialect !== 'postgres' || kind !== 'table') return null
+      const schema = this.#engineSchema(written)
+      if (!this.#holds(schema, use, name)) this.#warnOfNamesake(schema, use, name)
+      return null
+    }
     // Some files have a schema `public` beside `main`, which has the tables created without one.
     const schemas =
       written === undefined
@@ -126,6 +136,7 @@ class Resolver {
       return written !== undefined || schema === 'main' ? null : [schema, name]
     if (!isChange) {
       const alike = schemas.find((each) => this.#namesakes(each, use, name).length > 0)
+      if (dialect === 'postgres') this.#warnOfNamesake(alike ?? 'main', use, name)
       return alike === undefined || alike === 'main' ? null : [alike, name]
     }
     // DuckDB also takes the name of the database for `main`.
@@ -135,6 +146,17 @@ class Resolver {
     )
     const isOffPath = role !== 'read' && written === undefined && !schemas.includes('main')
     return other === undefined && !isOffPath ? null : missing(use, other)
+  }
+
+  #warnOfNamesake(schema: string, use: NameUse, name: string): void {
+    const [found] = this.#namesakes(schema, use, name)
+    if (found === undefined) return
+    const meant = `${found.schema === 'main' ? 'public' : nameSql(found.schema)}.${nameSql(found.name)}`
+    this.warnings.push({
+      kind: 'unusual',
+      message: `PostgreSQL would not find "${use.parts.join('.')}", which is read as ${meant}`,
+      hint: `Write ${meant} if you mean that ${found.kind}.`,
+    })
   }
 
   #engineSchema(name: string): string {

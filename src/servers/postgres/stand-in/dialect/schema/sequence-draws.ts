@@ -12,7 +12,7 @@ import {
   statementOf,
   unwrap,
 } from '../syntax/syntax-tree.ts'
-import type { Relation } from '../typed/context.ts'
+import type { NumberedColumn, Relation } from '../typed/context.ts'
 import { isInteger } from '../typed/types.ts'
 import { insertedRows, isDefault, positionOf } from './identities.ts'
 import { findToken, itemEnd, nameAt } from './source.ts'
@@ -20,18 +20,6 @@ import { isSameName } from './tables.ts'
 
 /** A longer INSERT is a bulk load, which returning its numbers would slow down. */
 const RETURNED_ROWS_MAX = 1_000
-
-interface NumberedColumn {
-  readonly column: string
-  readonly sequence: string
-  /** Whether the default is the number itself, and not computed from it. */
-  readonly isPlain: boolean
-}
-
-export interface NumberedTable {
-  /** The columns whose defaults call `nextval`; null if an INSERT may call any sequence. */
-  readonly numbered: readonly NumberedColumn[] | null
-}
 
 export interface Draw {
   /** The `sequenceKey`; null if it may be any sequence. */
@@ -47,7 +35,7 @@ export interface Draws {
   readonly hasReturning?: boolean
 }
 
-type Tables = ReadonlyMap<string, Relation & NumberedTable>
+type Tables = ReadonlyMap<string, Relation>
 
 export const ANY_SEQUENCE: Draw = { sequence: null, kind: 'nextval' }
 
@@ -67,7 +55,7 @@ export function stringArgument(text: StatementText, call: number): string | null
 }
 
 /** Reads a CREATE TABLE as DuckDB prints it. */
-export function numberedColumns(sql: string): NumberedTable['numbered'] {
+export function numberedColumns(sql: string): Relation['numbered'] {
   const found: NumberedColumn[] = []
   if (!sql.includes('nextval(')) return found
   const text = new StatementText(sql)
@@ -105,7 +93,7 @@ export function drawsOf(
   const statement = statementOf(tree)
   const [kind, top] = unwrap(statement)
   if ((!hasCalls && !hasDefaults) || kind === 'ViewStmt') return { list: [] }
-  const tablesOf = ({ relation }: Fields): Array<Relation & NumberedTable> =>
+  const tablesOf = ({ relation }: Fields): Relation[] =>
     [...tables].flatMap(([name, table]) =>
       isSameName(recordParameters(name)[1], String((relation as Fields)['relname'])) ? [table] : [],
     )
@@ -144,7 +132,7 @@ function resultValues(select: Fields): Places {
 }
 
 /** Returns the integer columns of an INSERT's last row, if RETURNING ends with that row. */
-function lastValues(insert: Fields, table: Relation & NumberedTable): Places {
+function lastValues(insert: Fields, table: Relation): Places {
   const rows = insertedRows(insert)
   if (rows === null || rows.length > RETURNED_ROWS_MAX || table.numbered === null) return []
   const conflict = insert['onConflictClause'] as Fields | undefined
@@ -172,7 +160,7 @@ export function textOf(node: unknown, values: readonly QueryValue[]): string | n
   return typeof value === 'string' ? value : null
 }
 
-function defaultDraws(change: Fields, table: Relation & NumberedTable, places: Places): Draw[] {
+function defaultDraws(change: Fields, table: Relation, places: Places): Draw[] {
   const sets = findAll([change['targetList'], change['onConflictClause']], 'ResTarget')
   const reset = sets.filter(({ val }) => findAll(val, 'SetToDefault').length > 0)
   const isUpdate = 'targetList' in change

@@ -6,6 +6,7 @@ import { type Call, SAME } from './functions/rule.ts'
 import { RULES } from './functions/rules.ts'
 import { chooseOverload, parameterAt, ROUTINES, type Signature } from './overloads.ts'
 import { fill, nameSql } from './sql-text.ts'
+import { apartFromTwins } from './twin-intervals.ts'
 import {
   arrayOf,
   castAs,
@@ -38,6 +39,7 @@ const NO_CLAUSES: Clauses = {
 /** DuckDB's function of the same name has another kind of result. */
 const UNRELATED =
   /^(?:regexp_matches|json_each|json_object|like_escape|encode|decode|format|pg_typeof)$/
+const FINDS_LETTERS = /^(?:initcap|!?~\*)$/
 /** These functions compare the items of arrays. */
 const COMPARES_ITEMS = /^(?:@>|<@|&&|array_position)$/
 
@@ -61,9 +63,16 @@ export function apply(
     signature === null
       ? { args: given.map((each) => settle(each, context)), result: { name: 'foreign' } }
       : instantiate(signature, given, context)
+  const hasAsciiCase = given.some(({ type }) => type.hasAsciiCase)
+  if (hasAsciiCase && FINDS_LETTERS.test(name))
+    context.mayDiffer(`${name} also finds letters beyond ASCII under the collation "C" in DuckDB`)
+  const operands = /^[-+*/]$/.test(name)
+    ? args.map((each) => apartFromTwins(each, result, context))
+    : args
   const call: Call = {
     name,
-    args: args as unknown as Call['args'],
+    hasAsciiCase,
+    args: operands as unknown as Call['args'],
     result,
     context,
     isDistinct: clauses.isDistinct,
@@ -73,7 +82,9 @@ export function apply(
   const value = signature === null || comparesJson ? null : byRule(signature, call)
   if (value === null)
     return unchecked(signature?.isSet ? { ...call, result: { name: 'foreign' } } : call)
-  return { ...value, type: { ...value.type, size: undefined }, isSet: signature?.isSet === true }
+  const isText = itemOf(value.type).name === 'text'
+  const type = { ...value.type, size: undefined, hasAsciiCase: hasAsciiCase && isText }
+  return { ...value, type, isSet: signature?.isSet === true }
 }
 
 function byRule(signature: Signature, call: Call): Value | null {

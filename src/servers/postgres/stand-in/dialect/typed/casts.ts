@@ -3,7 +3,7 @@ import { UNBOUNDED_NUMERIC } from '../../encoding/literals.ts'
 import { checkWhole, readAs, untypedText } from './constants.ts'
 import { type Context, NotPostgres } from './context.ts'
 import { fromFloat, roundable, typeOfNumber, widest } from './numerics.ts'
-import { fill, hasParameter, listSql } from './sql-text.ts'
+import { fill, hasParameter, listSql, mayRepeat } from './sql-text.ts'
 import { eachItem, fromText, textOf } from './text-forms.ts'
 import {
   arrayOf,
@@ -119,7 +119,10 @@ export function cast(value: Value, to: SqlType, context: Context): Value {
     const last = Array.from(constant ?? '')[size - 1] ?? ' '
     if (declared === 'bpchar' && constant !== null && last === ' ')
       context.mayDiffer('DuckDB does not pad a char(n) with spaces', 'Cast it to varchar(n).')
-    return { sql: `left(${sql}, ${size})`, type: { name, declared } }
+    return {
+      sql: `left(${sql}, ${size})`,
+      type: { name, declared, hasAsciiCase: value.type.hasAsciiCase },
+    }
   }
   if (name.startsWith('timestamp')) return roundTime(computable(converted), size)
   const bits = { int4: 32, int8: 64 }[value.type.name] ?? constant?.replace(/^b/, '').length
@@ -162,6 +165,8 @@ export function assign(value: Value, column: SqlType, context: Context): Value {
   const isForEngine =
     value.type.engine === engine || (engine.endsWith('_NS') && value.type.name === 'text')
   if (isForEngine && column.size === undefined) return value
+  if (name === 'text' && column.checkedLength !== undefined && !context.isStored)
+    return withoutSurplusSpaces(convert(value, column, context), column.checkedLength)
   if (engineTypeOf(itemOf(column)) !== UNBOUNDED_NUMERIC || digits === undefined)
     return cast(
       value,
@@ -175,6 +180,20 @@ export function assign(value: Value, column: SqlType, context: Context): Value {
   if (isArray(column)) return mapItems(number, (item) => assign(item, itemOf(column), context))
   if (mayLosePlaces(number, digits.scale)) reportRounding(context)
   return castAs(roundable(number, digits.scale).sql, column)
+}
+
+/** PostgreSQL cuts a text that is too long for its column, if only spaces are lost. */
+function withoutSurplusSpaces(value: Value, length: number): Value {
+  const { sql, type, constant } = value
+  if (constant === null || constant?.endsWith(' ') === false) return value
+  if ((type.checkedLength ?? Infinity) <= length) return value
+  // A pattern is slower, but computes the text only once. RE2 counts up to 1,000.
+  if (!mayRepeat(sql) || /SELECT |unnest\(/.test(sql))
+    return length > 1_000
+      ? value
+      : { sql: String.raw`regexp_replace(${sql}, '(?s)^(.{${length}}) +$', '\1')`, type }
+  const template = `CASE WHEN suffix($1, ' ') THEN left($1, greatest(${length}, length(rtrim($1, ' ')))) ELSE $1 END`
+  return { sql: fill(template, sql), type }
 }
 
 /** Whether rounding to this scale may change the first 15 digits of a number. */
@@ -221,8 +240,12 @@ export function unify(values: readonly Value[], context: Context): Value[] {
     return converted.map(({ sql }) => castAs(sql, isFar ? { name: finest.name } : finest))
   }
   const hasOtherText = types.some((type) => type.hasOtherText)
+  const hasAsciiCase = types.some((type) => type.hasAsciiCase)
   if (itemOf(common).name !== 'numeric')
-    return converted.map((value) => ({ ...value, type: { ...value.type, hasOtherText } }))
+    return converted.map((value) => ({
+      ...value,
+      type: { ...value.type, hasOtherText, hasAsciiCase, checkedLength: undefined },
+    }))
   const item = widest(types.map(itemOf))
   const type = isArray(common) ? arrayOf(item) : item
   return converted.map((value) => {

@@ -91,7 +91,7 @@ export function columnOf(fields: Fields, from: Scope): Field {
   if (column !== undefined && from.context.isChange === true) checkSpelling(name, column)
   if (column !== undefined) return column
   const whole = name === '*' ? table : findSource(path, from)
-  if (whole !== undefined) return wholeRow(whole)
+  if (whole !== undefined) return wholeRow(whole, from)
   if (SYSTEM_COLUMN.test(name)) throw unsupported(`the system column ${name}`, 'Use a key instead.')
   throw new NotPostgres(name)
 }
@@ -114,11 +114,12 @@ export function hasExactly(columns: readonly Field[], name: string): boolean {
   return columns.some((column) => column.name === name)
 }
 
-function wholeRow({ alias, columns, isOptional }: Source): Field {
+function wholeRow({ alias, columns, isOptional, witness }: Source, { context }: Scope): Field {
+  if (isOptional === true && witness === undefined) context.witnessed.add(alias)
   const isUnique = new Set(columns.map(({ name }) => name.toLowerCase())).size === columns.length
   const fields = columns.map(({ name, sql }) => `${nameSql(name)} := ${sql}`)
   const row = isUnique ? `struct_pack(${fields.join(', ')})` : `row(${listSql(columns)})`
-  const exists = columns.map(({ sql }) => `${sql} IS NOT NULL`).join(' OR ')
+  const exists = `${witness} IS NOT NULL`
   const sql = isOptional === true ? `CASE WHEN ${exists} THEN ${row} END` : row
   return { name: alias, sql, type: { name: 'record' }, items: columns }
 }

@@ -9,6 +9,13 @@ export class NotPostgres extends Error {
   override readonly name = 'NotPostgres'
 }
 
+export interface NumberedColumn {
+  readonly column: string
+  readonly sequence: string
+  /** Whether the default is the number itself, and not computed from it. */
+  readonly isPlain: boolean
+}
+
 export interface Relation {
   readonly columns: ReadonlyArray<Pick<Field, 'name' | 'type' | 'quoted'>>
   readonly isTable: boolean
@@ -16,6 +23,8 @@ export interface Relation {
   readonly hasActions: boolean
   /** The columns that are GENERATED ALWAYS AS IDENTITY. */
   readonly alwaysGenerated: readonly string[]
+  /** The columns whose defaults call `nextval`; null if an INSERT may call any sequence. */
+  readonly numbered: readonly NumberedColumn[] | null
 }
 
 /** The facts about the database and the session that a translation needs. */
@@ -63,6 +72,10 @@ export interface Context extends Environment {
   hasWideColumn: boolean
   /** The numbers in GROUP BY. They lose their other forms, whose operands would not be grouped. */
   readonly grouped: Set<string>
+  /** The units of the constant intervals so far, by their length: see twin-intervals.ts. */
+  readonly intervals: Map<string, Set<string>>
+  /** The aliases in FROM that need an extra column as their `witness`. */
+  readonly witnessed: Set<string>
   /** The columns of a new table that hold quotients. */
   readonly quotients: string[]
   /** These record a difference of the kinds `plain`, `unusual`, `rounded` and `remark`. */
@@ -90,6 +103,8 @@ export interface Source {
   readonly schema?: string | undefined
   /** Whether an outer join may find no row of it. */
   readonly isOptional?: boolean
+  /** A column that is NULL only where an outer join has found no row. */
+  readonly witness?: string | undefined
   readonly columns: readonly Field[]
 }
 

@@ -299,15 +299,19 @@ function asKey(value: Value): Value {
 function collated({ arg, collname }: Fields, scope: Scope): Value {
   const name = lastName(collname)
   const value = valueOf(arg, scope)
+  const hasAsciiCase = /^(?:C|POSIX|ucs_basic)$/.test(name)
   // A column of DuckDB may have a collation of its own.
   const isKept =
     /^(?:nocase|noaccent|nfc)$/.test(name) ||
     (name === 'C' && !scope.context.isStored && value.type.name === 'text')
   if (isKept)
-    return { sql: `(${convert(value, TEXT, scope.context).sql} COLLATE ${name})`, type: TEXT }
+    return {
+      sql: `(${convert(value, TEXT, scope.context).sql} COLLATE ${name})`,
+      type: { ...TEXT, hasAsciiCase },
+    }
   if (!/^(?:C|C\.utf8|POSIX|default|ucs_basic)$/.test(name))
     scope.context.mayDiffer(`the collation "${name}" is ignored: texts compare by their bytes`)
-  return value
+  return { ...value, type: { ...value.type, hasAsciiCase } }
 }
 
 function sessionValueOf({ op, typmod = 0 }: Fields, { context }: Scope): Value {

@@ -5,7 +5,6 @@ import { floatSql, printed, wide } from './numerics.ts'
 import { fill, refusalSql } from './sql-text.ts'
 import {
   castAs,
-  engineTypeOf,
   hasNanoseconds,
   isApproximate,
   isArray,
@@ -113,11 +112,25 @@ const INPUTS: Readonly<Record<string, string>> = {
 const READ_ALIKE = /^(?:float\d|uuid|json|enum)$/
 const TEXT_SCALE = 12
 
+/** Returns the branches of a CASE that round a time's text to microseconds. DuckDB cuts it. */
+function roundingCases(cut: string, type: SqlType): string {
+  const last = String.raw`'^.*23:59:59\.9{6}[5-9]\d*'`
+  const midnight = castAs(`regexp_replace($1, ${last}, '24:00:00')`, type).sql
+  const micros = (digits: string): string =>
+    String.raw`CAST(CAST(regexp_extract($1, '\.\d${digits}') AS DOUBLE) * 1e6 AS INTEGER)`
+  return [
+    type.name.startsWith('timestamp') ? '' : ` WHEN regexp_matches($1, ${last}) THEN ${midnight}`,
+    String.raw` WHEN regexp_matches($1, '\.\d{6}[5-9]') THEN ${cut} + to_microseconds(${micros('+')} - ${micros('{6}')})`,
+  ].join('')
+}
+
 /** Casts a text that is not a constant. */
 export function fromText({ sql }: Value, type: SqlType, context: Context): Value {
   const guarded = (forms: string, target: SqlType, text = '$1'): Value => {
     const refusal = refusalSql(`casting a text in this form to ${type.name}`)
-    const template = `CASE WHEN NOT regexp_full_match($1, '(?i) *(${forms}) *') THEN ${refusal} ELSE CAST(${text} AS ${engineTypeOf(target)}) END`
+    const { sql: cut } = castAs(text, target)
+    const rounding = type.name.startsWith('time') ? roundingCases(cut, type) : ''
+    const template = `CASE WHEN NOT regexp_full_match($1, '(?i) *(${forms}) *') THEN ${refusal}${rounding} ELSE ${cut} END`
     return { sql: fill(template, sql), type: target }
   }
   if (type.name === 'numeric') {

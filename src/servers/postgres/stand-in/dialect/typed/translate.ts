@@ -25,6 +25,7 @@ import { type ClientParameters, Parameters } from './parameters.ts'
 import { nameSql } from './sql-text.ts'
 import { CHANGE_KINDS } from './statements/changes.ts'
 import { relationName, renamed, UnknownColumns } from './statements/from.ts'
+import { ownChangeWarnings } from './statements/own-changes.ts'
 import { translateQuery } from './statements/query.ts'
 import { checkSequenceCalls, sequenceCallsIn } from './statements/sequence-calls.ts'
 import { QUOTIENT_AS_FLOAT, quotientsOf, viewQuery, withFloats } from './stored-quotients.ts'
@@ -85,6 +86,8 @@ export function beginTranslation(
     isStored,
     hasNestedList: false,
     grouped: new Set(),
+    intervals: new Map(),
+    witnessed: new Set(),
     quotients: [],
     hasWideColumn: false,
     differs: report('plain'),
@@ -120,6 +123,17 @@ export function translateStatement(
   }
 }
 
+/** Leaves a statement to DuckDB, and warns of what it stores. @throws what the environment throws */
+export function leaveUntranslated(
+  statement: unknown,
+  environment: Environment,
+  client: ClientParameters,
+): Translation {
+  const [{ context }] = beginTranslation(environment, client, false)
+  const values = client.values ?? []
+  return { sql: null, values, typeIds: [], warnings: ownChangeWarnings(statement, context, values) }
+}
+
 function translateTyped(
   statement: unknown,
   environment: Environment,
@@ -130,7 +144,13 @@ function translateTyped(
   const { parameters, mayDiffer, quotients } = scope.context
   let written: Pick<Translation, 'sql' | 'values'> = { sql: null, values: client.values ?? [] }
   try {
-    written = parameters.finish(statementSql(statement, scope))
+    let sql = statementSql(statement, scope)
+    // FROM is written before the expressions that turn out to need a witness in it.
+    if (scope.context.witnessed.size > 0) {
+      quotients.length = 0
+      sql = statementSql(statement, scope)
+    }
+    written = parameters.finish(sql)
     if (written.sql?.includes('val(') === true) checkSequenceCalls(statement, scope.context)
   } catch (error) {
     if (error instanceof UnknownColumns)
@@ -138,7 +158,7 @@ function translateTyped(
     else if (!(error instanceof NotPostgres)) throw error
     else if (scope.context.hasNestedList)
       mayDiffer("a statement that computes with an array of arrays follows DuckDB's rules")
-    else return { ...written, typeIds: [], warnings: [] }
+    else return leaveUntranslated(statement, environment, client)
   }
   const warnings = [...differences.values()]
   const refused = warnings.find(({ kind }) => kind === 'plain')
@@ -178,6 +198,8 @@ function viewSql(fields: Fields, scope: Scope): string {
   expectOnly(fields, 'view aliases query replace withCheckOption')
   if (fields['withCheckOption'] !== 'NO_CHECK_OPTION') throw unsupportedSyntax('WITH CHECK OPTION')
   const query = withColumns(storedQuery(fields, scope), (each) => output(each, scope.context))
+  if (findAll(fields, 'LockingClause').length > 0)
+    scope.context.warns('a view locks no rows in DuckDB', 'Put FOR UPDATE in the queries instead.')
   const head = headSql(fields['view'], fields['aliases'], scope)
   return `CREATE ${fields['replace'] === true ? 'OR REPLACE ' : ''}VIEW ${head} AS ${viewQuery(query)}`
 }

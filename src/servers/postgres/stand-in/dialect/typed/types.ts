@@ -22,6 +22,10 @@ export interface SqlType {
   readonly declared?: string | undefined
   /** The declared length of a text, or precision of a time or a number. */
   readonly size?: number | undefined
+  /** The length of a `varchar(n)` or `char(n)` column, which its check enforces. */
+  readonly checkedLength?: number | undefined
+  /** Whether a text has the collation "C", in which only ASCII has letters. */
+  readonly hasAsciiCase?: boolean | undefined
 }
 
 export interface Digits {
@@ -179,7 +183,11 @@ export function typeOfColumn(engine: string, declared?: DeclaredType): SqlType {
   if (engine === 'JSON') return { name: declared?.name === 'jsonb' ? 'jsonb' : 'json' }
   if (engine === 'VARCHAR') {
     const isText = declared === undefined || declared.name.endsWith('char')
-    return { name: isText ? 'text' : 'foreign', declared: declared?.name }
+    return {
+      name: isText ? 'text' : 'foreign',
+      declared: declared?.name,
+      checkedLength: declared?.size,
+    }
   }
   const { name } = columnTypeOf(engine).type
   if (name === 'text' || name === 'json' || engine === 'BIGNUM') return { name: 'native', engine }

@@ -12,7 +12,7 @@ import {
   textRows,
 } from '../../catalog/engine-objects.ts'
 import { ownSchemaOf, qualifyOwnSchema } from '../../dialect/own-schema.ts'
-import { type Fields, listOf, unwrap } from '../../dialect/syntax/syntax-tree.ts'
+import { type Fields, findAll, listOf, unwrap } from '../../dialect/syntax/syntax-tree.ts'
 import { cannotRebuild, Draft, type Hold, type Step } from '../../dialect/schema/draft.ts'
 import {
   checkKey,
@@ -33,6 +33,8 @@ import {
 } from '../../dialect/schema/translate.ts'
 import { checkVacated } from '../../dialect/schema/views.ts'
 import { SessionError } from '../../../session-error.ts'
+
+const RESTART_STAYS = 'RESTART takes effect at once in DuckDB, and a rollback does not undo it'
 
 export interface SchemaWorkDeps {
   /** Runs a statement in the transaction. */
@@ -162,7 +164,10 @@ export class SchemaWork {
     this.#mayDefer = hasDeferrableKeys(tables)
     for (const step of steps) await this.#take(step, isLast)
     this.#listed = listed
-    return warnings
+    const restarts = findAll(statement.fields, 'DefElem').some(
+      ({ defname }) => defname === 'restart',
+    )
+    return restarts && !isLast ? [...warnings, RESTART_STAYS] : warnings
   }
 
   /** Lists columns and constraints only for the tables that the statement turns out to need. */

@@ -35,6 +35,13 @@ function shift({ name, args: [value, count], result }: Call): string {
   return fill(template, value.sql, count.sql)
 }
 
+/** Divides two numbers of one sign and drops the fraction, even one too close to 1 for a float. */
+function wholeQuotient(a: Value, b: Value): string {
+  const rest = remainder(a, b)
+  if (rest.type.digits === undefined) return round('floor', divide(a, b), 0).sql
+  return `round(${floatSql(add(a, '-', rest))} / ${floatSql(b)})`
+}
+
 function widthBucket({ args, context }: Call): string {
   const refusal = refusalSql('width_bucket with equal bounds, or without buckets,')
   return once(
@@ -46,16 +53,17 @@ function widthBucket({ args, context }: Call): string {
         Value,
         Value,
       ]
-      const share = divide(
-        multiply(add(value, '-', low), convert(count, NUMERIC, context)),
-        add(high, '-', low),
-      )
+      const scaled = multiply(add(value, '-', low), convert(count, NUMERIC, context))
+      const width = add(high, '-', low)
+      // PostgreSQL adds the 1 to the float, which can round it up.
       const bucket =
-        value.type.name === 'numeric' ? round('floor', share, 0).sql : `floor(${share.sql})`
+        value.type.name === 'numeric'
+          ? `${wholeQuotient(scaled, width)} + 1`
+          : `floor(${divide(scaled, width).sql} + 1)`
       const ends = `WHEN $1 IS NULL OR $2 IS NULL OR $3 IS NULL OR $4 IS NULL THEN NULL
       WHEN $2 = $3 OR $4 < 1 THEN ${refusal}
       WHEN if($2 < $3, $1 < $2, $1 > $2) THEN 0 WHEN if($2 < $3, $1 >= $3, $1 <= $3) THEN $4 + 1`
-      return `CASE ${fill(ends, ...names)} ELSE ${bucket} + 1 END`
+      return `CASE ${fill(ends, ...names)} ELSE ${bucket} END`
     },
   )
 }

@@ -6,6 +6,7 @@ import { fill, refusalSql } from '../sql-text.ts'
 import { TEXT, type Value } from '../types.ts'
 import { mayMatchNothing, type Regex, regexOf, regexOfSimilar } from './regex.ts'
 import { type Call, constantIn, type Rules } from './rule.ts'
+import { ASCII_LOWER } from './texts.ts'
 
 /** Writes the operator `~~` or one of its three relatives. */
 export function likeSql(operator: string, text: Value, pattern: Value, escape?: Value): string {
@@ -15,14 +16,16 @@ export function likeSql(operator: string, text: Value, pattern: Value, escape?: 
   return `(${text.sql} ${keyword} ${pattern.sql}${isPlain ? '' : ` ESCAPE ${escape?.sql ?? "'\\'"}`})`
 }
 
-function like({ name, args: [text, pattern], context }: Call): string {
+function like({ name, args: [text, pattern], context, hasAsciiCase }: Call): string {
   // Frameworks escape only these three characters. Any other backslash may be meant as itself.
   if (pattern.constant?.replaceAll(/\\[\\%_]/g, '').includes('\\') === true)
     context.warns(
       'a backslash in LIKE escapes the next character, as in PostgreSQL; DuckDB matches it',
       DIALECT_HINT,
     )
-  return likeSql(name, text, pattern)
+  if (!hasAsciiCase || !name.endsWith('*')) return likeSql(name, text, pattern)
+  const lower = (value: Value): Value => ({ ...value, sql: fill(ASCII_LOWER, value.sql) })
+  return likeSql(name.slice(0, -1), lower(text), lower(pattern))
 }
 
 function checkBoundaries({ constant }: Value, context: Context): void {

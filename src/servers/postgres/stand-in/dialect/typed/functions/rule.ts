@@ -8,6 +8,8 @@ export interface Call {
   readonly args: readonly [Value, Value, Value, ...Value[]]
   readonly result: SqlType
   readonly context: Context
+  /** Whether an argument has the collation "C". */
+  readonly hasAsciiCase: boolean
   readonly isDistinct: boolean
   /** Writes a call with the clauses of this one: DISTINCT, ORDER BY, FILTER and OVER. */
   readonly aggregate: (name: string, ...args: string[]) => string

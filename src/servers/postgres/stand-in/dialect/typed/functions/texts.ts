@@ -60,20 +60,26 @@ function byEncoding(templates: Readonly<Record<string, string>>): (call: Call) =
 const CAPITALIZED = `list_aggregate(list_transform(regexp_extract_all($1, '(?s)[\\pL\\p{Nd}\\p{Nl}]+|.|^$'),
   lambda word_: if(word_ ^@ 'ß', 'ß', upper(left(word_, 1))) || lower(substr(word_, 2))), 'string_agg', '')`
 
+/** DuckDB has a capital ß. No text of PostgreSQL has a NUL. */
+const UPPER = "replace(upper(replace($1, 'ß', chr(0))), chr(0), 'ß')"
+const ALPHABET = 'abcdefghijklmnopqrstuvwxyz'
+const ASCII_UPPER = `translate($1, '${ALPHABET}', '${ALPHABET.toUpperCase()}')`
+export const ASCII_LOWER = `translate($1, '${ALPHABET.toUpperCase()}', '${ALPHABET}')`
+
 export const TEXT_RULES: Rules = {
   '|| (text,text|bytea,bytea)': SAME,
   '|| (anynonarray,text|text,anynonarray)': ({ args, context }) =>
     `(${args.map((each) => convert(each, TEXT, context).sql).join(' || ')})`,
   'concat concat_ws': concat,
   format,
-  'ascii chr left lower repeat replace right translate starts_with strpos md5': SAME,
+  'ascii chr left repeat replace right translate starts_with strpos md5': SAME,
   'length char_length character_length bit_length (text)': SAME,
   'length octet_length (bytea)': 'octet_length($1)',
   'octet_length (text)': 'strlen($1)',
   '^@': 'starts_with($1, $2)',
   'position (text,text)': 'strpos($1, $2)',
-  // DuckDB has a capital ß. No text of PostgreSQL has a NUL.
-  upper: "replace(upper(replace($1, 'ß', chr(0))), chr(0), 'ß')",
+  lower: ({ args, hasAsciiCase }) => fill(hasAsciiCase ? ASCII_LOWER : 'lower($1)', args[0].sql),
+  upper: ({ args, hasAsciiCase }) => fill(hasAsciiCase ? ASCII_UPPER : UPPER, args[0].sql),
   initcap: CAPITALIZED,
   // DuckDB keeps a letter and its accents together.
   reverse: "list_aggregate(list_reverse(string_split($1, '')), 'string_agg', '')",

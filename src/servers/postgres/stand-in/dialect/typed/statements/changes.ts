@@ -19,6 +19,7 @@ import { fieldsOf, sqlOf, withColumns } from '../subqueries.ts'
 import type { Field } from '../types.ts'
 import { type From, fromOf, itemOf, relationName, tableOf, withFrom } from './from.ts'
 import { clauseSql, rowsOf, targetsOf, targetsSql } from './select.ts'
+import { checkSharedDefaults } from './sequence-calls.ts'
 
 const SHARED = 'relation withClause returningClause'
 const CAST_ROWS_MAX = 100
@@ -44,6 +45,7 @@ export function changeOf(kind: string, fields: Fields, outer: Scope): Query {
   const { context } = outer
   const stored = context.relation(relationName(fields['relation'] as Fields, context))
   checkIdentities(fields, stored, (query) => context.query(query, innerScope(outer)).columns.length)
+  if (kind === 'InsertStmt') checkSharedDefaults(fields, stored, context)
   const [sql, scope] = change(fields, table, innerScope(outer))
   const returning = (fields['returningClause'] ?? {}) as Fields
   expectOnly(returning, 'exprs')

@@ -20,7 +20,7 @@ import { conditionOf } from '../expressions.ts'
 import { listSql, nameSql } from '../sql-text.ts'
 import { settled, sqlOf } from '../subqueries.ts'
 import { schemaName } from '../type-names.ts'
-import { castAs, type Field, INT8, type Value } from '../types.ts'
+import { BOOL, castAs, type Field, INT8, type Value } from '../types.ts'
 
 export interface From extends Pick<Scope, 'sources' | 'columns'> {
   readonly sql: string
@@ -158,17 +158,39 @@ function rowsOfLists(lists: readonly Value[]): string {
   return `SELECT ${lists.map((list) => typed(`unnest(${list.sql})`, list)).join(', ')}`
 }
 
+/** Translates a side of a join. A witness tells its row of only NULLs from a missing row. */
+function sideOf(node: unknown, scope: Scope): From {
+  const item = itemOf(node, scope)
+  const [source, other] = item.sources
+  if (source === undefined || other !== undefined || !scope.context.witnessed.has(source.alias))
+    return item
+  const { sql, columns: all } = aliased(
+    `(SELECT ${listSql(item.columns)}, true FROM ${item.sql})`,
+    [...item.columns, { name: 'witness_', type: BOOL }],
+    {},
+    source.alias,
+  )
+  const columns = all.slice(0, -1)
+  return { sql, columns, sources: [{ ...source, columns, witness: all.at(-1)?.sql }] }
+}
+
+/** Whether a condition demands `alias.column = …`. */
+function isEquated(condition: unknown, alias: string, column: string): boolean {
+  const { boolop, args, kind, name, lexpr, rexpr } = unwrap(condition)[1]
+  if (boolop === 'AND_EXPR') return listOf(args).some((each) => isEquated(each, alias, column))
+  const isColumn = (node: unknown): boolean =>
+    namesOf(unwrap(node)[1]['fields']).join('\0') === `${alias}\0${column}`
+  return kind === 'AEXPR_OP' && lastName(name) === '=' && [lexpr, rexpr].some(isColumn)
+}
+
 function joinOf(fields: Fields, scope: Scope): From {
   expectOnly(fields, 'jointype isNatural larg rarg usingClause quals alias')
   const kind = String(fields['jointype']).replace('JOIN_', '')
-  const left = itemOf(fields['larg'], scope)
+  const left = sideOf(fields['larg'], scope)
   // PostgreSQL's parser takes these keywords of DuckDB for an alias.
   if (/^(?:semi|anti|asof|positional)$/.test(left.sources.at(-1)?.alias ?? ''))
     throw new NotPostgres(kind)
-  const right = itemOf(fields['rarg'], withFrom(scope, left))
-  const optional = ({ sources }: From, side: string): Source[] =>
-    sources.map((each) => (kind === side || kind === 'FULL' ? { ...each, isOptional: true } : each))
-  const sources = [...optional(left, 'RIGHT'), ...optional(right, 'LEFT')]
+  const right = sideOf(fields['rarg'], withFrom(scope, left))
   const names =
     fields['isNatural'] === true
       ? left.columns.map(({ name }) => name).filter((name) => findColumn(right.columns, name))
@@ -176,13 +198,29 @@ function joinOf(fields: Fields, scope: Scope): From {
   const pairs = names.map(
     (name) => [left, right].map(({ columns }) => getColumn(columns, name)) as [Field, Field],
   )
+  // A column that must be equal to something is not NULL in any row that the join finds.
+  const equated = (source: Source): Field | undefined =>
+    source.columns.find(
+      (each) => pairs.flat().includes(each) || isEquated(fields['quals'], source.alias, each.name),
+    )
+  const optional = ({ sources }: From, side: string): Source[] =>
+    sources.map((each) => {
+      if (kind !== side && kind !== 'FULL') return each
+      const witness = each.witness ?? (kind === side ? equated(each)?.sql : undefined)
+      return { ...each, isOptional: true, witness }
+    })
+  const sources = [...optional(left, 'RIGHT'), ...optional(right, 'LEFT')]
   const columns = [
     ...pairs.map((pair) => merged(kind, pair, scope.context)),
     ...[...left.columns, ...right.columns].filter((column) => !pairs.flat().includes(column)),
   ]
   const on =
     'quals' in fields
-      ? conditionOf(fields['quals'], { ...scope, sources, columns })
+      ? conditionOf(fields['quals'], {
+          ...scope,
+          sources: [...left.sources, ...right.sources],
+          columns,
+        })
       : pairs.map(([a, b]) => operate('=', a, b, scope.context).sql).join(' AND ') || 'true'
   const isNested = unwrap(fields['rarg'])[0] === 'JoinExpr' && right.sources.length > 1
   const sql = `${left.sql} ${kind} JOIN ${isNested ? `(${right.sql})` : right.sql} ON ${on}`
