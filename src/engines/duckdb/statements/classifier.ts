@@ -388,8 +388,8 @@ export class StatementClassifier implements Classifier {
   }
 
   /**
-   * Refuses calls in a statement that has no tree. A function may have a schema before it. So a name
-   * that does not parse with one is an alias, or the operator GLOB.
+   * Refuses calls in a statement that has no tree. A function may have a schema before it. So a
+   * name that does not parse with one is an alias, or the operator GLOB.
    */
   async #checkCalls(sql: string): Promise<void> {
     const { tokens } = outlineSql(sql)

@@ -231,12 +231,12 @@ describe('with a follower that is behind', () => {
 it('caches a view only while no macro in it hides chance', async () => {
   const run = (sql: string): Promise<string> => ask(sites.source.node, 'sales', sql)
   const twice = async () => new Set([await run('FROM dice'), await run('FROM dice')]).size
-  const hits = async () => (await sites.source.node.status()).counters['sharedReadsHits']
+  const hits = () => sites.source.node.status().counters['sharedReadsHits']
   await run('CREATE MACRO roll() AS 4::DOUBLE')
   await run('CREATE VIEW dice AS SELECT roll()')
-  const before = await hits()
+  const before = hits()
   await twice()
-  expect(await hits()).toBeGreaterThan(before ?? 0)
+  expect(hits()).toBeGreaterThan(before ?? 0)
   await run('CREATE OR REPLACE MACRO roll() AS random()')
   expect(await twice()).toBe(2)
 })

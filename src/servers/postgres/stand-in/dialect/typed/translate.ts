@@ -123,7 +123,7 @@ export function translateStatement(
   }
 }
 
-/** Leaves a statement to DuckDB, and warns of what it stores. @throws what the environment throws */
+/** Leaves a statement to DuckDB, and warns of what it stores. @throws as the environment does */
 export function leaveUntranslated(
   statement: unknown,
   environment: Environment,
