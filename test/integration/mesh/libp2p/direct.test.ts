@@ -429,7 +429,7 @@ describe('a stream that moves from libp2p', () => {
       midway(at)
       if (!stream.send(sent.subarray(at, at + (1 << 16)))) await stream.drained()
     }
-    await until(() => bytes >= sent.length, 20_000)
+    await until(() => bytes >= sent.length)
     return { isWhole: Buffer.concat(chunks).equals(sent), ended }
   }
 
