@@ -20,7 +20,7 @@ const CODE =
 /** A numbered label such as `2-HIGH` or `3. Won`, or the name of a file. */
 const LABEL = /^\d+(?: ?[-:)_] ?|\. ?)\p{L}{3,}\D*$/u
 /** These words make a quantity of what would pass for a label or an address. */
-const UNIT = /\b(?:year|quarter|month|week|day|hour|minute|euro|dollar|ft|feet)s?\b/i
+export const UNIT = /\b(?:year|quarter|month|week|day|hour|minute|euro|dollar|ft|feet)s?\b/i
 const YEAR = /^(?:1[3-9]|2[015])\d\d$/
 const CLOCK = /\d:\d\d(?!\d)|\d \d\d?\.\d\d\.\d\d/
 const DATE_IN_DIGITS = /^\d\d?([-./]) ?\d\d?\1 ?\d\d(?!\d)|^\d\d?\/\d\d?$/

@@ -5,6 +5,7 @@
 import { isMissingMark } from '../columns/missing-marks.ts'
 import { areCalendarNames, isEnglishName, WORD } from './calendar-names.ts'
 import { CURRENCY_CODES, type Measure, readMeasure } from './measures.ts'
+import { withoutNames } from './numbered-names.ts'
 
 export interface Suspicion {
   readonly hasDates: boolean
@@ -108,6 +109,7 @@ function measuresAmong(values: readonly string[]): Map<string, Measure> {
       const words = [...new Set(entries.flatMap(([, measure]) => measure.words))]
       const unknown = words.filter((word) => !CURRENCY_CODES.has(word))
       if (unknown.length > (group === 'units' ? UNITS_MAX : DATE_WORDS_MAX)) return []
+      if (group === 'units') return withoutNames(entries)
       if (group !== 'months') return entries
       const hasYears = entries.every(([text]) => /\p{Nd}{4}/u.test(text))
       const mayBeMonths =
