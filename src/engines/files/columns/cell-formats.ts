@@ -7,7 +7,7 @@ import { sqlString } from '../../../sql/quoting.ts'
 import type { TableSettings } from '../../file-tables.ts'
 import { type CellFormat, padded } from './cell-format.ts'
 import { DATE_FORMATS, formatsOfSetting, TEXTS_LIKE_DATES } from './date-formats.ts'
-import { cutsOfType, OPEN_NUMBER, typeFamily } from './type-cuts.ts'
+import { cutsOfType, MISREAD_ZONE, OPEN_NUMBER, typeFamily } from './type-cuts.ts'
 import { MISSING_MARKS } from './missing-marks.ts'
 import { NUMBER_FORMATS, TEXTS_LIKE_NUMBERS } from './number-formats.ts'
 
@@ -80,6 +80,7 @@ export function cellFormats({ dateFormat, types = {} }: TableSettings): readonly
   )
   if (Object.values(types).some((type) => typeFamily(type) === 'number'))
     cuts.set(OPEN_NUMBER.id, OPEN_NUMBER)
+  if (dateFormat?.includes('%Z') === true) cuts.set(MISREAD_ZONE.id, MISREAD_ZONE)
   const added = [...formatsOfSetting(dateFormat), ...cuts.values()]
   return added.length === 0 ? USUAL_FORMATS : [...USUAL_FORMATS, ...added]
 }

@@ -6,7 +6,8 @@ import type { TableNotice } from '../../file-tables.ts'
 import type { CellFormat, DecimalSign } from './cell-format.ts'
 import type { ColumnFacts } from './column-evidence.ts'
 import type { OpenQuestion } from './column-readings.ts'
-import { typeFamily } from './type-cuts.ts'
+import { mistypedCell } from './mistyped-cells.ts'
+import { MISREAD_ZONE, typeFamily } from './type-cuts.ts'
 
 /** Marks the notice of a column that would have a type without a few of its cells. */
 export const STRAY_CELLS = 'because of cells such as'
@@ -152,6 +153,22 @@ export function roundedNotice(column: string, type: string): TableNotice {
   })
 }
 
+export function zoneNotices(
+  column: string,
+  { cuts }: ColumnFacts,
+  format: CellFormat | null,
+): TableNotice[] {
+  if (format?.date?.includes('%Z') !== true || !cuts.includes(MISREAD_ZONE.id)) return []
+  return [
+    about(column, {
+      kind: 'ambiguous-dates',
+      message: `Column ${column} has a zone whose letters were not read in their usual meaning, such as BST as Bangladesh or AST as Alaska.`,
+      nextStep: 'Export the times with offsets, or with zones such as Europe/London.',
+      isDoubt: true,
+    }),
+  ]
+}
+
 export function oneAnswerNotice(column: string, answer: string): TableNotice {
   return about(column, {
     kind: 'kept-as-text',
@@ -200,6 +217,8 @@ export function textNotices(column: string, facts: ColumnFacts): TableNotice[] {
   const { formats, figures, words, word } = facts
   const known = formats?.map((id) => REASONS[id]).find(Boolean)
   if (figures === 0 || words > figures) return []
+  const mistyped = known === undefined ? mistypedCell(facts) : null
+  if (mistyped !== null) return [{ ...strayNotice(column, [mistyped]), isDoubt: true }]
   if (word !== null)
     return [
       about(column, {

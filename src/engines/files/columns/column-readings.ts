@@ -22,6 +22,8 @@ export interface ReadingHints {
   readonly hasOpenFile: boolean
   /** Whether other columns reveal the sign. */
   readonly isSignRevealed: boolean
+  /** Whether most cells of a damaged column have the other sign. */
+  readonly isSignDisputed: boolean
   /** Whether a fraction ends with a zero. */
   readonly isPadded: boolean
 }
@@ -69,7 +71,7 @@ function readDates(
 function readNumbers(
   first: CellFormat,
   fitting: readonly CellFormat[],
-  { settings, sign, hasOpenFile, isSignRevealed, isPadded }: ReadingHints,
+  { settings, sign, hasOpenFile, isSignRevealed, isSignDisputed, isPadded }: ReadingHints,
   hasFixedDecimals: boolean,
 ): Reading {
   const isProven = !hasTwoReadings(fitting)
@@ -77,7 +79,8 @@ function readNumbers(
     ? first
     : fitting.find(({ decimal }) => decimal === (settings.decimal ?? sign))
   if (format === undefined) return { format: first, question: 'decimal sign', isGuess: true }
-  const mayBeThousands = !isProven && !hasFixedDecimals && (isPadded || !isSignRevealed)
+  const mayBeThousands =
+    !isProven && (isSignDisputed || (!hasFixedDecimals && (isPadded || !isSignRevealed)))
   const lacksProof = format.id.startsWith('grouped')
     ? !isProven || hasOpenFile
     : mayBeThousands || (format.decimal === ',' && hasOpenFile)

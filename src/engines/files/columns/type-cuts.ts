@@ -17,6 +17,12 @@ export const OPEN_NUMBER: CellFormat = {
   pattern: ' *[-+(\u2212]?[1-9][0-9]{0,2}[.,][0-9]{3}[)]? *',
 }
 
+/** DuckDB gives these abbreviations the meanings of old Java, which people do not use. */
+export const MISREAD_ZONE: CellFormat = cut(
+  'zone',
+  '(?:^|[^A-Za-z])(?:A[CRS]T|[BNS]ST|ECT|MIT|[abns]st)\\b',
+)
+
 export function typeFamily(type: string): TypeFamily {
   const name = type.toUpperCase()
   if (/^(?:VARCHAR|TEXT|STRING|CHAR|BPCHAR)(?: ?\(.*\))?$/.test(name)) return 'text'

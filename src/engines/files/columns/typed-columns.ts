@@ -1,7 +1,7 @@
 /** Gives text columns the types of a table, and says how their cells convert. */
 import { isYearFirst } from '../../../sql/exact-text.ts'
 import type { TableColumn, TableNotice, TableSettings } from '../../file-tables.ts'
-import { type CellFormat, type DecimalSign, matchesInSql, surelyFits } from './cell-format.ts'
+import { type CellFormat, type DecimalSign, fits, matchesInSql, surelyFits } from './cell-format.ts'
 import { cellFormats, isMissing } from './cell-formats.ts'
 import type { ColumnEvidence, ColumnFacts } from './column-evidence.ts'
 import {
@@ -14,12 +14,13 @@ import {
   roundedNotice,
   textNotices,
   twinsNotices,
+  zoneNotices,
 } from './column-notices.ts'
 import { chooseReading, type ReadingHints, revealedSign } from './column-readings.ts'
 import { INSTANT } from './date-formats.ts'
 import { exactList } from './exact-lists.ts'
 import { withPlainMinusSql } from './minus-signs.ts'
-import { DECIMAL_DIGITS_MAX } from './number-formats.ts'
+import { DECIMAL_DIGITS_MAX, NUMBER_FORMATS } from './number-formats.ts'
 import { cutsOfType, isFloating, OPEN_NUMBER, typeFamily } from './type-cuts.ts'
 
 export { cellFormats } from './cell-formats.ts'
@@ -69,11 +70,13 @@ export function typeColumns(
   })
   const signs = new Set(found.flatMap(({ fitting }) => revealedSign(fitting) ?? []))
   const [sign = usual] = signs.size === 1 ? signs : []
+  const isSignDisputed = signs.size === 0 && found.some((column) => disputesSign(column, sign))
   const typings = found.map((column) => {
     const hints = {
       settings,
       sign,
       hasOpenFile: column.facts?.hasOpenFile === true,
+      isSignDisputed,
       isSignRevealed: signs.size === 1,
       isPadded: (column.facts?.paddedScale ?? 0) > 0,
     }
@@ -84,6 +87,14 @@ export function typeColumns(
     columns: typings.map(({ column }) => column),
     notices: typings.flatMap(({ notices }) => notices),
   }
+}
+
+/** Whether a column would reveal another decimal sign, had a few cells not made it text. */
+function disputesSign({ facts }: FoundColumn, sign: DecimalSign | null): boolean {
+  if (facts === null || facts.examples.misfit === null || facts.figures <= facts.words) return false
+  const { first } = facts.examples
+  const signs = first.map((cell) => revealedSign(NUMBER_FORMATS.filter((one) => fits(one, cell))))
+  return signs.filter((other) => other !== null && other !== sign).length * 2 > first.length
 }
 
 /** The type that the settings give a column; null when they name none. */
@@ -117,6 +128,7 @@ function inferred({ name, facts, fitting }: FoundColumn, hints: ReadingHints): T
     notices: [
       ...(question === null ? [] : [assumedNotice(name, question, format)]),
       ...twinsNotices(name, facts),
+      ...zoneNotices(name, facts, format),
       ...marksNotices(name, facts.marks, false),
     ],
   }
@@ -179,6 +191,7 @@ function configured(
         ? []
         : [assumedNotice(name, question, format)]),
       ...(isSignAssumed ? [assumedSignNotice(name, sign ?? '.')] : []),
+      ...zoneNotices(name, facts, format),
       ...(isCut ? [roundedNotice(name, type)] : []),
       ...marksNotices(name, facts.marks, true),
     ],

@@ -21,7 +21,7 @@ export interface JudgedLeaf {
 /** The kinds that releases gave this doubt. Accepting one of them accepts all. */
 export const ORDER_KINDS: readonly string[] = ['stray-text', 'dates-as-text', 'stored-as-text']
 /** These doubts already say why a column is text, and every query gets them. */
-const OPEN_READING = /^(?:ambiguous|mixed)-/
+const OPEN_READING = /^(?:ambiguous|mixed|stray)-/
 /** These notices name a cell because of which a column is text. */
 const CAUSE = /^(?:stray-text|kept-as-text|stored-as-text|not-converted)$/
 const VALUES_MAX = 256
@@ -33,7 +33,9 @@ export function isOpenText({ name, type }: TableColumn, record: TableRecord): bo
   if (!type.includes('VARCHAR') || configuredType(name, record.settings) !== null) return false
   return (
     type !== 'VARCHAR' ||
-    !record.notices.some(({ column, kind }) => column === name && OPEN_READING.test(kind))
+    !record.notices.some(
+      ({ column, kind, isDoubt }) => column === name && isDoubt === true && OPEN_READING.test(kind),
+    )
   )
 }
 

@@ -208,3 +208,18 @@ it('notices a few quantities that are appended to many words', async () => {
   await folder.append('late.csv', '1,99 min\n2,100 min\n')
   expect(await warned('SELECT max(v) FROM late')).toBe(true)
 })
+
+it.each([
+  ['brought', ['12345', '23456', '905.457'], ';', true],
+  ['spoiled', ['1,5', '2,25', '3,5x'], ',', true],
+  ['whole', ['12345', '23456', '905.45'], ';', false],
+])(
+  'doubts a decimal sign only if its proof hangs on a damaged cell: %s',
+  async (name, cells, gap, warns) => {
+    await folder.put(
+      `${name}.csv`,
+      `a${gap}b\n${cells.map((cell) => `"${cell}"${gap}1.250\n`).join('')}`,
+    )
+    expect(await warned(`SELECT b FROM ${name}`)).toBe(warns)
+  },
+)
