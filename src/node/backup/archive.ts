@@ -12,10 +12,10 @@ import { classOf } from './folder-contents.ts'
 import {
   BLOCK_BYTES,
   decodeHeader,
+  decodePath,
   encodeHeader,
   END_BYTES,
   paddingBytes,
-  splitName,
 } from './tar.ts'
 
 /** Raise it when an older program would restore a new backup wrongly. */
@@ -25,6 +25,8 @@ export const FORMAT_WITHOUT_DATABASES = 1
 export const FILE_BYTES_MAX = 2 ** 30
 /** The size of the manifest and of the checksums. */
 const TEXT_BYTES_MAX = 2 ** 26
+/** File systems take no longer name for a file or folder. */
+const NAME_BYTES_MAX = 255
 const CHUNK_BYTES = 2 ** 20
 const manifestName = 'reedbase-backup.json'
 const sumsName = 'SHA256SUMS'
@@ -80,11 +82,12 @@ export interface ArchivedFile<Content = Buffer | StreamedContent> {
 export function isArchivable(name: string): boolean {
   const parts = name.split('/')
   return (
-    splitName(name) !== null &&
     !/[\p{Cc}\\]/u.test(name) &&
     // On Windows a colon names a drive or a stream.
     !(process.platform === 'win32' && name.includes(':')) &&
-    parts.every((part) => !['', '.', '..'].includes(part)) &&
+    parts.every(
+      (part) => !['', '.', '..'].includes(part) && Buffer.byteLength(part) <= NAME_BYTES_MAX,
+    ) &&
     ![manifestName, sumsName].includes(name) &&
     [name, parts[0] ?? ''].every((path) => classOf(path) !== 'recreated')
   )
@@ -192,6 +195,7 @@ async function* entriesOf(path: string): AsyncGenerator<ArchivedFile<StreamedCon
       for (let at = start; at < end; at += CHUNK_BYTES)
         yield await read(at, Math.min(CHUNK_BYTES, end - at))
     }
+    let longName: string | null = null
     for (let at = 0; ;) {
       const block = await read(at, BLOCK_BYTES)
       if (block.every((byte) => byte === 0)) {
@@ -204,7 +208,15 @@ async function* entriesOf(path: string): AsyncGenerator<ArchivedFile<StreamedCon
       const { sizeBytes } = header
       const end = at + BLOCK_BYTES + sizeBytes
       if (end > found.size) throw damaged(path, 'it is cut off')
-      yield { ...header, content: { sizeBytes, chunks: chunksOf(at + BLOCK_BYTES, end) } }
+      const content = { sizeBytes, chunks: chunksOf(at + BLOCK_BYTES, end) }
+      if (header.isExtended === true) {
+        longName = decodePath(await textOf(content))
+        if (longName === null)
+          throw at === 0 ? notABackup(path) : damaged(path, `byte ${at} does not begin a name`)
+      } else {
+        yield { ...header, name: longName ?? header.name, content }
+        longName = null
+      }
       at = end + paddingBytes(sizeBytes)
     }
   } catch (error) {

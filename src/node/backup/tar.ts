@@ -1,4 +1,4 @@
-/** The part of the POSIX tar format (ustar) that backups use: regular files with mode 0600. */
+/** The part of POSIX tar that backups use: regular files with mode 0600, and pax for long names. */
 
 export const BLOCK_BYTES = 512
 /** Two empty blocks end an archive. */
@@ -22,6 +22,8 @@ export interface TarHeader {
   readonly name: string
   readonly sizeBytes: number
   readonly modifiedWallMs: number
+  /** The content is no file, but pax records about the next one. */
+  readonly isExtended?: true
 }
 
 export function paddingBytes(sizeBytes: number): number {
@@ -29,7 +31,7 @@ export function paddingBytes(sizeBytes: number): number {
 }
 
 /** Returns the folder and the name as a header holds them; null if they are too long. */
-export function splitName(path: string): readonly [prefix: string, name: string] | null {
+function splitName(path: string): readonly [prefix: string, name: string] | null {
   if (Buffer.byteLength(path) <= NAME_BYTES_MAX) return ['', path]
   const at = path.lastIndexOf('/')
   const [prefix, name] = [path.slice(0, Math.max(0, at)), path.slice(at + 1)]
@@ -38,10 +40,37 @@ export function splitName(path: string): readonly [prefix: string, name: string]
   return fits ? [prefix, name] : null
 }
 
-export function encodeHeader({ name, sizeBytes, modifiedWallMs }: TarHeader): Buffer {
+/** Returns all blocks that precede a file's content. */
+export function encodeHeader(header: TarHeader): Buffer {
+  const parts = splitName(header.name)
+  if (parts !== null) return encodeBlock(parts, header)
+  const record = Buffer.from(pathRecord(header.name))
+  return Buffer.concat([
+    encodeBlock(['', 'PaxHeader'], { ...header, sizeBytes: record.length, isExtended: true }),
+    record,
+    Buffer.alloc(paddingBytes(record.length)),
+    encodeBlock(['', 'long-name'], header),
+  ])
+}
+
+/** A record begins with its length in bytes, which includes the digits of that length. */
+function pathRecord(path: string): string {
+  const rest = ` path=${path}\n`
+  const bytes = Buffer.byteLength(rest)
+  return `${bytes + String(bytes + String(bytes).length).length}${rest}`
+}
+
+/** Returns null unless the content of an extended header is exactly one record with a path. */
+export function decodePath(records: string): string | null {
+  const path = records.slice(records.indexOf('=') + 1, -1)
+  return pathRecord(path) === records ? path : null
+}
+
+function encodeBlock(
+  parts: readonly [prefix: string, name: string],
+  { sizeBytes, modifiedWallMs, isExtended }: TarHeader,
+): Buffer {
   const block = Buffer.alloc(BLOCK_BYTES)
-  const parts = splitName(name)
-  if (parts === null) throw new Error(`${name} is too long for a tar archive`)
   block.write(parts[0], offsets.prefix)
   block.write(parts[1], 0)
   // The mode, then user and group 0.
@@ -52,13 +81,13 @@ export function encodeHeader({ name, sizeBytes, modifiedWallMs }: TarHeader): Bu
     block.writeBigUInt64BE(BigInt(sizeBytes), offsets.size + 4)
   }
   block.write(octal(Math.max(0, Math.floor(modifiedWallMs / 1000)), 11), offsets.time)
-  block.write('0', offsets.type)
+  block.write(isExtended === true ? 'x' : '0', offsets.type)
   block.write(['ustar', '00'].join('\0'), offsets.magic)
   block.write(`${octal(checksumOf(block), 6)}\0 `, offsets.checksum)
   return block
 }
 
-/** Returns null for a damaged header, and for anything but a regular file, such as a link. */
+/** Returns null for a damaged header, and for kinds that backups lack, such as a link. */
 export function decodeHeader(block: Buffer): TarHeader | null {
   const text = (at: number, bytes: number): string =>
     block.toString('utf8', at, at + bytes).split('\0')[0] ?? ''
@@ -71,12 +100,13 @@ export function decodeHeader(block: Buffer): TarHeader | null {
   const seconds = number(offsets.time, 12)
   const prefix = text(offsets.prefix, PREFIX_BYTES_MAX)
   const name = (prefix === '' ? '' : `${prefix}/`) + text(0, NAME_BYTES_MAX)
+  const isExtended = text(offsets.type, 1) === 'x'
   return block.length === BLOCK_BYTES &&
     number(offsets.checksum, 8) === checksumOf(block) &&
     text(offsets.magic, 5) === 'ustar' &&
-    text(offsets.type, 1) === '0' &&
+    (isExtended || text(offsets.type, 1) === '0') &&
     !Number.isNaN(sizeBytes + seconds)
-    ? { name, sizeBytes, modifiedWallMs: seconds * 1000 }
+    ? { name, sizeBytes, modifiedWallMs: seconds * 1000, ...(isExtended && { isExtended }) }
     : null
 }
 

@@ -238,6 +238,18 @@ describe('the DuckDB files of a data folder', () => {
     expect(existsSync(at(`new/${shop}.wal.owner`))).toBe(false)
   })
 
+  it('come back under names that need a pax header, and tar reads them', async () => {
+    const names = ['n'.repeat(92), 'ü = '.repeat(45), `${'d'.repeat(200)}/a`].flatMap((name) => [
+      `databases/${name}.duckdb`,
+      `databases/${name}.duckdb.wal`,
+    ])
+    for (const name of names) await put(`old/${name}`, name.endsWith('.wal') ? name : duck(name))
+    await backUp()
+    execFileSync('sh', ['-c', UNPACK_AND_CHECK], { cwd: folder })
+    await restore()
+    for (const name of names) expect(await read(`new/${name}`)).toBe(await read(`old/${name}`))
+  })
+
   it('are reported, also by a restore, if they may be stale or lie elsewhere', async () => {
     const history = { identity: '1', epoch: 2, run: 'ab', reserved: 1, ended: [], origin: null }
     await writeHistory(at('old/copies/shop'), { ...history, isAgreed: true })
