@@ -155,7 +155,7 @@ export class Archiver {
         continue
       }
       if (!isIdle || takenMs - this.#headMs >= IDLE_HEAD_MS || this.#closing.signal.aborted) {
-        if (!(await writer.commit(taken))) return false
+        if (!(await writer.commit(taken, this.#newer))) return false
         this.#headMs = takenMs
       }
       this.#currentMs = takenMs
@@ -223,7 +223,9 @@ export class Archiver {
     this.#lostBlocks = []
     this.#history = history
     this.#upkeptMs = -Infinity
-    this.#newer = newer ?? (record?.history === history.id ? record.newer : undefined)
+    const { head, stamp = lineage } = found.continued ?? {}
+    const inherited = stamp.epoch < lineage.epoch ? head?.newer : undefined
+    this.#newer = newer ?? (record?.history === history.id ? record.newer : inherited)
     writer.isDamaged = record?.history === history.id && record.isDamaged === true
     this.#recorded = null
     await this.#attempt('record', () => this.#record())
@@ -241,6 +243,7 @@ export class Archiver {
     if (this.#recorded !== null && !existsSync(path)) {
       this.#newer = undefined
       this.#recorded = null
+      this.#headMs = -Infinity
       writer.isDamaged = false
     }
     const { history, isDamaged } = writer

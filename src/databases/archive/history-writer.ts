@@ -14,6 +14,7 @@ import {
   blockName,
   COVERED_MS,
   hashIn,
+  type Head,
   isBlockName,
   type Manifest,
   OBJECTS_AT_ONCE,
@@ -176,7 +177,7 @@ export class HistoryWriter {
   }
 
   /** Publishes a state whose blocks are all uploaded. Returns false if another writer was first. */
-  async commit(taken: TakenState): Promise<boolean> {
+  async commit(taken: TakenState, newer?: Head['newer']): Promise<boolean> {
     if (!this.extend(taken)) {
       const { state, currentMs, wallMs } = taken
       const { stamp, description, digest } = state
@@ -204,7 +205,7 @@ export class HistoryWriter {
       this.#isNewestWhole = true
       this.#currentMs = currentMs
     }
-    await this.history.writeHead({ number: this.number, currentMs: this.#currentMs })
+    await this.history.writeHead({ number: this.number, currentMs: this.#currentMs, newer })
     return true
   }
 

@@ -32,7 +32,12 @@ const LISTED_NAME = /^([\w-]+\.\d+\.[0-9a-f]+)(?:(?:\.retention)?\.json)?$/
 const Packing = { none: 0, deflate: 1 } as const
 
 const count = z.int().nonnegative()
-const headSchema = z.object({ number: count, currentMs: count })
+const headSchema = z.object({
+  number: count,
+  currentMs: count,
+  /** The state with commits that the database may lack, of which the next primary must warn too. */
+  newer: z.object({ history: z.string(), wallMs: count }).optional(),
+})
 const retentionSchema = z.object({ sweptMs: count, kept: z.array(count), allFrom: count })
 const manifestSchema = z
   .object({

@@ -198,3 +198,19 @@ it('archives a restored node beside a later primary, and warns until that is acc
   await rounds(1)
   expect(archiver.view).toMatchObject(CURRENT)
 })
+
+it.each([false, true])(
+  'passes that warning on with the writes; accepted: %s',
+  async (isAccepted) => {
+    await (await primary(BUCKET, { epoch: 2, run: 'later' })).archiver.close()
+    const restored = await primary(BUCKET)
+    await restored.write()
+    if (isAccepted) await rm(join(folder, 'archive.json'))
+    await rounds(1)
+    await restored.archiver.close()
+    // The next primary has a data folder of its own.
+    await rm(join(folder, 'archive.json'))
+    const { archiver } = await primary(BUCKET, { ...RESTARTED, epoch: 2 })
+    expect(archiver.view).toMatchObject(isAccepted ? CURRENT : troubled('newer'))
+  },
+)

@@ -8,6 +8,7 @@ import { isDiskFull } from '../../../base/files/full-disk.ts'
 import { handleAbandoned } from '../../../base/process/abandoned-work.ts'
 import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { StoreError } from '../archive-error.ts'
+import { missingMount } from './missing-mount.ts'
 import type { ObjectStore } from './object-store.ts'
 
 export class FolderStore implements ObjectStore {
@@ -53,11 +54,21 @@ export class FolderStore implements ObjectStore {
   }
 
   async check(): Promise<string[]> {
+    const notes: string[] = []
     const key = `check.${randomBytes(6).toString('hex')}`
+    await this.#call('', async (path) => {
+      const point = await missingMount(path)
+      if (point === null) return
+      const problem = `${point} is in /etc/fstab, but is not mounted`
+      // An archive that has begun on the local disk is better than none.
+      if ((await readdir(path).catch(ignoreMissing))?.includes('histories') !== true)
+        throw new Error(problem)
+      notes.push(`The archive ${path} lies on the local disk: ${problem}.`)
+    })
     await this.makeFolder('')
     await this.create(key, Buffer.from(key))
     await this.delete(key)
-    return []
+    return notes
   }
 
   /** Calls take turns: a drive that hangs must not hold all the threads that commits need too. */
