@@ -8,6 +8,7 @@ import type { CliContext } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
 import { visible } from '../../output/display-width.ts'
 import { formatTime } from '../../output/format.ts'
+import { shellWord } from '../../output/shell-word.ts'
 
 interface PauseFlags extends ViewFlags {
   readonly for: string
@@ -18,7 +19,7 @@ const PERMISSION = 'Other nodes obey if their peers.settings allows the local no
 
 export function configurePause(command: Command, context: CliContext): void {
   command
-    .argument('<database>', 'a PostgreSQL database')
+    .argument('<database>', "a PostgreSQL database, or '*' for all of them")
     .option('--for <duration>', 'time after which the database resumes by itself', '15m')
     .option('--timeout <duration>', 'how long to wait for running transactions', '30s')
   viewCommand(command, context, {
@@ -33,15 +34,15 @@ export function configurePause(command: Command, context: CliContext): void {
       outcomeText(
         outcome,
         outcome.pending.length === 0
-          ? `Its pools are empty. After the maintenance, run rdb db:resume ${outcome.database}.`
-          : `It may still be in use. Repeat the command, end clients with rdb clients:end, or give up with rdb db:resume ${outcome.database}.`,
+          ? `Its pools are empty. After the maintenance, run rdb db:resume ${shellWord(outcome.database)}.`
+          : `It may still be in use. Repeat the command, end clients with rdb clients:end, or give up with rdb db:resume ${shellWord(outcome.database)}.`,
       ),
     exitCode,
   })
 }
 
 export function configureResume(command: Command, context: CliContext): void {
-  command.argument('<database>', 'a paused database')
+  command.argument('<database>', "a paused database, or '*' for all of them")
   viewCommand(command, context, {
     notes: `Each node lets its clients go on once it reaches the primary, at the latest after 10 s. ${PERMISSION}`,
     examples: ['rdb db:resume shop'],
@@ -79,7 +80,7 @@ function exitCode({ pending }: PauseOutcome): number {
 
 function outcomeText({ database, untilWallMs, pending, down }: PauseOutcome, last: string): string {
   return [
-    `${database} is ${untilWallMs === null ? 'resumed' : `paused until ${formatTime(untilWallMs)}`}.`,
+    `${database === '*' ? 'Each PostgreSQL database' : database} is ${untilWallMs === null ? 'resumed' : `paused until ${formatTime(untilWallMs)}`}.`,
     ...pending.flatMap((one) => pendingLines(one).map((line) => `  ${one.node}: ${line}`)),
     ...down.map((node) => `  ${node}: it is down, and follows when it returns`),
     `${last}\n`,

@@ -1,6 +1,7 @@
 /** Control methods of `rdb db:pause`, `rdb db:resume` and `rdb clients:end`. */
 import { invalid, nameOf, within } from '../../../base/control/fields.ts'
 import { method } from '../../../base/control/methods.ts'
+import { inParallel } from '../../../base/in-parallel.ts'
 import { type Clock, pause } from '../../../base/time/clock.ts'
 import { databaseName } from '../../../databases/control.ts'
 import type { Databases } from '../../../databases/databases.ts'
@@ -16,11 +17,12 @@ import { EMPTY_ANSWER } from './wire.ts'
 const POLL_MS = 100
 /** Members answer at different moments, so one round can miss a query that is between two. */
 const QUIET_ROUNDS = 2
+const DATABASES_AT_ONCE = 4
 
 export interface Deps {
   readonly steering: Steering
   readonly pauses: PausesPlane
-  readonly databases: Pick<Databases, 'get'>
+  readonly databases: Pick<Databases, 'get' | 'all'>
   readonly membership: Pick<MembershipPlane, 'self'>
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
   readonly servedNodes: (database: string) => unknown
@@ -42,6 +44,8 @@ export interface PauseOutcome {
   readonly down: readonly string[]
 }
 
+type Round = PauseOutcome & { readonly isBusy: boolean }
+
 export const steeringMethods = {
   /** Streams its one result, because it may wait for longer than a call does. */
   'database-pause': method(
@@ -51,16 +55,29 @@ export const steeringMethods = {
       timeoutMs: within(1, PAUSE_MS_MAX, 'timeoutMs'),
     },
     async function* (deps: Deps, { database, forMs, timeoutMs }, signal) {
-      yield await give(deps, orderFor(deps, database, forMs), Math.min(timeoutMs, forMs), signal)
+      yield await give(deps, database, forMs, Math.min(timeoutMs, forMs), signal)
     },
   ),
   'database-resume': method(
     { database: databaseName },
     async function* (deps: Deps, { database }, signal) {
-      yield await give(deps, orderFor(deps, database, 0), RETURN_MS + ROUND_MS_MAX, signal)
+      yield await give(deps, database, 0, RETURN_MS + ROUND_MS_MAX, signal)
     },
   ),
   'client-end': method({ id: nameOf('client', 64) }, (deps: Deps, { id }) => endClient(deps, id)),
+}
+
+/** Expands `*` to all PostgreSQL databases. @throws MeshError ERR_OPTION_INVALID */
+async function namesOf({ databases, pauses, steering }: Deps, database: string): Promise<string[]> {
+  if (database !== '*') return [database]
+  const names = new Set([
+    ...databases.all().flatMap(({ name, isPostgres }) => (isPostgres ? name : [])),
+    // A member does not announce a database whose servers it only lists.
+    ...(await steering.ofMembers()).flatMap(({ pools }) => pools.map((pool) => pool.database)),
+    ...pauses.gate.views().map((view) => view.database),
+  ])
+  if (names.size > 0) return [...names]
+  throw invalid('the mesh has no PostgreSQL database', 'See its databases with rdb members.')
 }
 
 /** @throws MeshError ERR_DATABASE_UNKNOWN, ERR_OPTION_INVALID */
@@ -79,24 +96,39 @@ function orderFor(deps: Deps, database: string, leftMs: number): PauseOrder {
 /** Repeats the order until all members that answer have carried it out, or the time is up. */
 async function give(
   deps: Deps,
-  order: PauseOrder,
+  database: string,
+  leftMs: number,
   withinMs: number,
   signal: AbortSignal,
 ): Promise<PauseOutcome> {
   const { clock } = deps
+  const orders = (await namesOf(deps, database)).map((name) => orderFor(deps, name, leftMs))
+  if (orders.length > 1) await deps.steering.askAll({ ask: 'orders', orders })
   const deadlineMs = clock.nowMs() + withinMs
   for (let quietRounds = 0; ; await pause(clock, POLL_MS, signal)) {
-    const { isBusy, ...outcome } = await askOnce(deps, order)
+    const answers: Round[] = []
+    await inParallel(orders, DATABASES_AT_ONCE, async (order) => {
+      answers.push(await askOnce(deps, order))
+    })
+    const isBusy = answers.some((answer) => answer.isBusy)
     quietRounds = isBusy ? 0 : quietRounds + 1
     const isLate = isBusy && clock.nowMs() >= deadlineMs
-    if (quietRounds >= QUIET_ROUNDS || isLate || signal.aborted) return outcome
+    if (quietRounds >= QUIET_ROUNDS || isLate || signal.aborted) return merged(database, answers)
   }
 }
 
-async function askOnce(
-  { steering, pauses }: Deps,
-  order: PauseOrder,
-): Promise<PauseOutcome & { readonly isBusy: boolean }> {
+function merged(database: string, outcomes: readonly PauseOutcome[]): PauseOutcome {
+  const ends = outcomes.flatMap(({ untilWallMs }) => untilWallMs ?? [])
+  const pending = outcomes.flatMap((outcome) => outcome.pending)
+  return {
+    database,
+    untilWallMs: ends.length === 0 ? null : Math.min(...ends),
+    pending: [...new Map(pending.map((node) => [JSON.stringify(node), node])).values()],
+    down: [...new Set(outcomes.flatMap(({ down }) => down))],
+  }
+}
+
+async function askOnce({ steering, pauses }: Deps, order: PauseOrder): Promise<Round> {
   const { database } = order
   const pending: PendingNode[] = []
   const down: string[] = []

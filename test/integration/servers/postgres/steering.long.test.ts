@@ -280,6 +280,20 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     expect(await entry.log()).toContain('The pause of shop has run out')
   })
 
+  it('pauses and resumes all PostgreSQL databases for *', async () => {
+    const paused = async () =>
+      (await beside.status()).pauses?.map(({ database }) => database).sort()
+    const holder = await logIn(beside, 'holder', 'small')
+    await holder.query(`BEGIN; ${INSERT}`)
+    const held = await entry.rdb(['db:pause', '*', '--timeout', '1s'])
+    expect([held.code, held.stdout]).toEqual([1, expect.stringMatching(/holder.*db:resume '\*'/s)])
+    expect(await paused()).toEqual(['listed', 'shop', 'small'])
+    await holder.query('COMMIT')
+    expect(await entry.rdb(['db:pause', '*'])).toMatchObject({ code: 0 })
+    expect(await entry.rdb(['db:resume', '*'])).toMatchObject({ code: 0 })
+    expect(await paused()).toEqual([])
+  })
+
   it('refuses other databases', async () => {
     await beside.rdb(['db:create', 'duck'])
     expect((await beside.rdb(['db:pause', 'duck'])).stderr).toContain('is no PostgreSQL database')
