@@ -28,7 +28,7 @@ import {
   type SourcedOptions,
   type SourcedValue,
 } from './sources.ts'
-import { readRegistered, withRegistered } from './registered-file.ts'
+import { hiddenDatabases, readRegistered, withRegistered } from './registered-file.ts'
 import { CONFIG_ENV, DATA_DIR_CONFIG, OPTION_TABLE } from './table.ts'
 import { DATA_DIR_OPTION_SPECS, PROCESS_OPTION_SPECS } from '../options.ts'
 import { queriesOptionsOf } from '../../queries/options.ts'
@@ -67,6 +67,8 @@ export interface NodeConfiguration extends OwnOptions {
   readonly file: string
   /** The flag or variable that wins over the file, by option key. */
   readonly overriddenBy: ReadonlyMap<string, string>
+  /** Lists the file's values that lose to a flag or variable, such as `rack (by --rack)`. */
+  readonly overridden: () => string[]
   /**
    * Returns the options that the file would give with this text.
    * @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID, ERR_CONFIG_FILE
@@ -102,9 +104,12 @@ export function loadNodeConfiguration(sources: OptionSources): NodeConfiguration
     }
     return built
   }
+  const inFile = named !== undefined || existsSync(file) ? [fromConfigFile(file, cwd)] : []
+  const own = load(inFile)
   return {
-    ...load(named !== undefined || existsSync(file) ? [fromConfigFile(file, cwd)] : []),
+    ...own,
     file,
+    overridden: () => overriddenValues(higher, inFile, own.given),
     overriddenBy: new Map(
       higher
         .toReversed()
@@ -137,6 +142,25 @@ function keptDatabases(
   if (followed !== undefined)
     kept.set('follow', withRegistered(followed, inFile, { ...registered, databases: [] }))
   return kept
+}
+
+function overriddenValues(
+  higher: readonly SourcedOptions[],
+  [inFile]: readonly SourcedOptions[],
+  inUse: SourcedOptions,
+): string[] {
+  return [...(inFile ?? [])].flatMap(([key, saved]) => {
+    const flagged = firstValue(higher, key)
+    // A start in the background passes the file's own data folder on as a flag.
+    if (flagged === undefined || key === 'dataDir') return []
+    const by = `(by ${flagged.source})`
+    if (key === 'databases')
+      return hiddenDatabases(inUse.get(key) ?? flagged, saved).map((name) => `${key}.${name} ${by}`)
+    const [one, other] = [flagged, saved].map(({ value }) =>
+      JSON.stringify([value].flat()).replaceAll('"', ''),
+    )
+    return one === other ? [] : `${key} ${by}`
+  })
 }
 
 function firstValue(sources: readonly SourcedOptions[], key: string): SourcedValue | undefined {

@@ -86,6 +86,22 @@ export function withRegistered(
   return { ...flagged, source, value: [...completed, ...added] }
 }
 
+/** Returns the names of the file's databases that are not in use as the file has them. */
+export function hiddenDatabases(inUse: SourcedValue, inFile: SourcedValue): string[] {
+  const textOf = (database: Fields | undefined, key: string, { folder }: SourcedValue): unknown => {
+    const value = key === 'path' ? absolute(database?.[key], folder) : database?.[key]
+    return typeof value === 'string' ? value : JSON.stringify(value)
+  }
+  return (inFile.value as readonly Fields[])
+    .filter((saved) => {
+      const used = (inUse.value as readonly Fields[]).find(({ name }) => name === saved['name'])
+      return Object.keys(saved).some(
+        (key) => textOf(saved, key, inFile) !== textOf(used, key, inUse),
+      )
+    })
+    .map(({ name }) => String(name))
+}
+
 function absolute(location: unknown, folder: string): unknown {
   if (typeof location === 'string' && isUrl(location)) return location
   return path.read(location, folder) ?? location

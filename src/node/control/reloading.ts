@@ -140,7 +140,9 @@ export class Reloading {
   }
 
   async #run(): Promise<ReloadReport> {
-    const next = this.#configuration?.reread() ?? this.#own
+    const reread = this.#configuration?.reread()
+    const next = reread ?? this.#own
+    const overridden = reread?.overridden() ?? []
     const inForce = withMeshSettings(next, this.#settings)
     const prepared: PreparedReload[] = []
     for (const { prepare } of this.#handlers)
@@ -160,6 +162,7 @@ export class Reloading {
     const report: ReloadReport = {
       changed: unique([...applied, ...prepared.flatMap(({ changed = [] }) => changed)]),
       needsRestart: unique([...different.filter((key) => !isApplied(key)), ...onlyAtStart]),
+      ...(overridden.length > 0 && { overridden }),
     }
     this.#log.info(report, describeReload(report))
     return report

@@ -6,4 +6,6 @@ export interface ReloadReport {
   readonly changed: readonly string[]
   /** Options that changed, and that only the next start reads. */
   readonly needsRestart: readonly string[]
+  /** Values of the file that lose to a flag or variable, each with its name. Absent without any. */
+  readonly overridden?: readonly string[]
 }

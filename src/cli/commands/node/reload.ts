@@ -13,12 +13,15 @@ export function configureReload(command: Command, context: CliContext): void {
   })
 }
 
-export function reloadText({ changed, needsRestart }: ReloadReport): string {
+export function reloadText({ changed, needsRestart, overridden }: ReloadReport): string {
   const lines = [
     changed.length === 0 ? 'Nothing to apply.' : `Applied: ${changed.join(', ')}.`,
     ...(needsRestart.length === 0
       ? []
       : [`Restart the node to apply: ${needsRestart.join(', ')}.`]),
+    ...(overridden === undefined
+      ? []
+      : [`These values of the file are overridden, and do not apply: ${overridden.join(', ')}.`]),
   ]
   return `${lines.join('\n')}\n`
 }

@@ -48,11 +48,25 @@ describe('Reloading', () => {
     }))
     write('alerts:\n  webhook: http://b/\ndrain: 7s\nrack: r2\n')
     // The flag --rack wins over the file.
-    const first = { changed: ['alerts.webhook'], needsRestart: ['drain'] }
+    const first = {
+      changed: ['alerts.webhook'],
+      needsRestart: ['drain'],
+      overridden: ['rack (by --rack)'],
+    }
     expect(await reloading.run()).toEqual(first)
     expect(log.lines.join()).toContain('Reloaded alerts.webhook. Restart the node to apply drain')
-    expect(await reloading.run()).toEqual({ changed: [], needsRestart: ['drain'] })
+    expect(await reloading.run()).toEqual({ ...first, changed: [] })
     expect(webhooks).toEqual(['http://b/', 'http://b/'])
+  })
+
+  it('names the databases of the file that --db hides or changes', async () => {
+    const flags = { dataDir: folder, rack: 'r1', databases: ['same=a,threads=2', 'moved=b'] }
+    const reloading = startReloading(loadNodeConfiguration({ flags, env: {}, cwd: folder }))
+    write('rack: r1\ndatabases: { same: { path: ./a, threads: 2 }, moved: ./c, added: ./d }\n')
+    expect((await reloading.run()).overridden).toEqual([
+      'databases.moved (by --db)',
+      'databases.added (by --db)',
+    ])
   })
 
   it('changes nothing when the file or one part refuses', async () => {
