@@ -2,7 +2,12 @@ import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 
 /** Commands that may still load code after an installation has replaced this one. */
-const lastingCommands: ReadonlySet<string | undefined> = new Set(['start', 'restart'])
+const lastingCommands: ReadonlySet<string | undefined> = new Set([
+  'start',
+  'restart',
+  'shell',
+  'top',
+])
 
 /** Runs the command of `process.argv` and ends the process with its exit code. */
 export async function main(argv: readonly string[]): Promise<void> {

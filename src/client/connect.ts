@@ -14,7 +14,7 @@ import {
 } from '../mesh/messages/client-messages.ts'
 import type { ClientMessages } from '../mesh/messages/types.ts'
 import { type LinkOptions, NodeLink, type RequestSender } from './node-link.ts'
-import { openResult } from './open-result.ts'
+import { loadDecoder, openResult } from './open-result.ts'
 import { checkTimeout, toRequest } from './request.ts'
 import { SessionPositions } from './session-positions.ts'
 import { runTransaction } from './transaction.ts'
@@ -34,6 +34,8 @@ import { isHandedBack } from '../query-protocol/paused.ts'
  * ERR_OPTION_INVALID
  */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
+  // An installation may replace the decoder's file before the program's first query.
+  await loadDecoder()
   return await connectAs(false, options)
 }
 

@@ -5,14 +5,17 @@ import type { QueryResult } from './types.ts'
 /** Cached, because even importing a loaded module takes as long as sending a query. */
 let decoder: typeof QueryResults | null = null
 
+export async function loadDecoder(): Promise<typeof QueryResults> {
+  return (decoder ??= await import('./query-result.ts'))
+}
+
 /** Decodes a response. Loads the decoder while the node works on the first query. */
 export async function openResult(answer: Promise<QueryResponse>): Promise<QueryResult> {
   if (decoder === null) {
     // The query may fail while the decoder loads; avoid an unhandled rejection.
     answer.catch(() => undefined)
-    decoder = await import('./query-result.ts')
   }
-  const { ClientQueryResult } = decoder
+  const { ClientQueryResult } = decoder ?? (await loadDecoder())
   const response = await answer
   try {
     return new ClientQueryResult(response)

@@ -1,7 +1,9 @@
 /** A running node keeps its build while its installation is removed or replaced. */
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import pg from 'pg'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
@@ -68,6 +70,32 @@ it('keeps the build in the data folder if the user has no folder for it', async 
   expect(await collect(result.rows())).toEqual([{ n: 7n }])
   await client.close()
   expect(fs.readdirSync(join(node.dataDir, 'builds'))).toHaveLength(1)
+})
+
+it('protects a shell and a client that have not yet sent a query', async () => {
+  const node = await mesh.start('asked', { checkout })
+  await node.ready()
+  const sql = 'SELECT max(prime) AS n FROM primes'
+  const shell = spawn(process.execPath, [
+    join(checkout, 'bin/rdb.js'),
+    'shell',
+    '--format',
+    'csv',
+    '--data-dir',
+    node.dataDir,
+  ])
+  shell.stdin.write('.help\n')
+  await once(shell.stdout, 'readable')
+  const program = `
+    const { connect } = await import('./installed/dist/index.js')
+    const client = await connect({ node: 'asked' })
+    ;(await import('node:fs')).rmSync('installed', { recursive: true })
+    for await (const { n } of (await client.query('${sql}')).rows()) console.log(Number(n))
+    await client.close()`
+  const options = { cwd: mesh.folder, encoding: 'utf8', timeout: 110_000 } as const
+  const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', program], options)
+  shell.stdin.end(`${sql};\n`)
+  expect([stdout, (await text(shell.stdout)).slice(-4)]).toEqual(['7\n', 'n\n7\n'])
 })
 
 it('protects a node inside a program', async () => {
