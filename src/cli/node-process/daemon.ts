@@ -4,11 +4,13 @@ import { mkdir, open, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { errorMessage, MeshError } from '../../base/errors.ts'
+import { undoOfNewFolder } from './new-folder.ts'
 import { nodeLogName, readyMessage } from './start-file.ts'
 import { watchdogSignal } from '../../base/process/watchdog.ts'
 
 const checkMs = 50
 const reportMs = 1_000
+const refusedExitCode = 2
 const shownLines = 12
 const tailBytesMax = 16 << 10
 
@@ -45,6 +47,7 @@ interface Launched {
 export async function startDetached(start: DetachedStart): Promise<DetachedNode> {
   const { dataDir, waitMsMax, onWaiting, signal } = start
   const logFile = join(dataDir, nodeLogName)
+  const removeNewFolder = undoOfNewFolder(dataDir)
   const { child, logStart, isReady } = await launch(start, logFile)
   const { pid = 0 } = child
   const startedMs = performance.now()
@@ -52,8 +55,12 @@ export async function startDetached(start: DetachedStart): Promise<DetachedNode>
   const watchdog = watchdogSignal({ pid, limitMs: waitMsMax })
   try {
     for (;;) {
-      if (child.exitCode !== null || child.signalCode !== null)
-        throw startError(child, logFile, await tail(logFile, logStart))
+      if (child.exitCode !== null || child.signalCode !== null) {
+        const error = startError(child, logFile, await tail(logFile, logStart))
+        // After a crash, the log is the only trace of the cause.
+        if (child.exitCode === refusedExitCode) await removeNewFolder()
+        throw error
+      }
       if (isReady()) break
       const nowMs = performance.now()
       if (watchdog.signal.aborted)
@@ -134,10 +141,11 @@ function startError(
     )
   const how =
     exitCode === null ? `ended by ${signalCode ?? 'a signal'}` : `exited with code ${exitCode}`
+  const findings = lines.filter((line) => !line.startsWith('next: '))
   const shown =
-    lines.length === 0
+    findings.length === 0
       ? ''
-      : `; its log ends with:\n${lines.map((line) => `  ${line}`).join('\n')}\n `
+      : `; its log ends with:\n${findings.map((line) => `  ${line}`).join('\n')}\n `
   const next = lines.findLast((line) => line.startsWith('next: '))?.slice('next: '.length)
   return new MeshError('ERR_START_FAILED', `the node ${how}${shown}`, {
     nextStep: next ?? `Read ${logFile}.`,

@@ -4,6 +4,7 @@
  */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
@@ -66,6 +67,38 @@ describe('rdb start', () => {
     } finally {
       holder.close()
     }
+  })
+
+  it.each([[[]], [['--background']]])(
+    'removes the folder that a failed start has made: %j',
+    async (flags) => {
+      const { holder, port } = await listening('TCP')
+      const ports = ['--listen', '127.0.0.1:0', '--http-listen', `127.0.0.1:${port}`]
+      const { stderr } = await runRdb(['start', ...flags, '--data-dir', 'new/node', ...ports], {
+        cwd: mesh.folder,
+      })
+      holder.close()
+      expect(stderr.match(/next: .*--http-listen/g)).toHaveLength(1)
+      expect(existsSync(join(mesh.folder, 'new'))).toBe(false)
+    },
+  )
+
+  it('warns in the background that nobody answers, and doctor names strict tables', async () => {
+    const rdb = (...args: string[]) => runRdb([...args, '--data-dir', 'lone'], { cwd: mesh.folder })
+    await writeFile(join(mesh.folder, 'flags.csv'), 'id,on\n1,true\n2,false\n3,ture\n')
+    const ports = [
+      '--listen',
+      '127.0.0.1:0',
+      '--http-listen',
+      'off',
+      '--join',
+      `127.0.0.1:${await freePort()}`,
+    ]
+    const started = await rdb('start', 'shop=flags.csv,strict=true', '--background', ...ports)
+    const checked = await rdb('doctor', '--json')
+    await rdb('stop')
+    expect.soft(started.stderr).toMatch(/runs alone.*--join/s)
+    expect(checked.stdout).toContain('strict refuses queries of shop because of doubts about flags')
   })
 
   it('refuses a database whose path does not exist', async () => {

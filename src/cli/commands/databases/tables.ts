@@ -59,7 +59,8 @@ function findReport(
   )
 }
 
-async function readReports(
+/** Makes the node read the files that no query has needed yet. */
+export async function readReports(
   node: LocalNode,
   context: CliContext,
   database: string,

@@ -88,7 +88,7 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
     ...(state.isAnswering
       ? [
           ...(await meshFindings(node.at(dataDir), options)),
-          ...(await servedTableFindings(node.at(dataDir), options?.databases ?? [])),
+          ...(await servedTableFindings(node.at(dataDir), options?.databases ?? [], context)),
         ]
       : options === null
         ? []
@@ -162,15 +162,27 @@ async function startFindings(
 async function servedTableFindings(
   node: LocalNode,
   configured: NodeOptions['databases'],
+  context: CliContext,
 ): Promise<Finding[]> {
-  const { parquetFindings, tableFindings } = await import('./table-checks.ts')
+  const { parquetFindings, strictFindings, tableFindings } = await import('./table-checks.ts')
+  const { strictTables } = await import('../../../databases/local/strict-tables.ts')
+  const { readReports } = await import('../databases/tables.ts')
   try {
     const { databases } = await node.ask('status')
     const served = databases.filter(({ engine, ready }) => engine === 'duckdb' && ready)
     const findings = served.map(async ({ name: database }) => {
+      const {
+        path,
+        strict = false,
+        tables = {},
+      } = configured.find(({ name }) => name === database) ?? {}
+      const isStrict = strictTables(strict, tables)
+      if (isStrict !== undefined) {
+        const read = await readReports(node, context, database)
+        return [...tableFindings(database, read), ...strictFindings(database, read, isStrict)]
+      }
       const reports = await node.ask('tables', { database })
       const found = tableFindings(database, reports)
-      const path = configured.find(({ name }) => name === database)?.path
       // The node reads a file when the first query needs it.
       return found.length > 0 || path === undefined ? found : await parquetFindings(database, path)
     })

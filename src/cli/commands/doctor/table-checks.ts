@@ -3,7 +3,8 @@ import { open, opendir, stat } from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
 import { formatOf } from '../../../engines/files/tables/table-files.ts'
 import type { TableReport } from '../../../engines/file-tables.ts'
-import { fail, type Finding } from './finding.ts'
+import { fail, type Finding, warn } from './finding.ts'
+import { listed } from '../../output/format.ts'
 import { shellWord } from '../../output/shell-word.ts'
 
 /** Magic bytes at both ends of a Parquet file. PARE marks an encrypted file. */
@@ -27,6 +28,27 @@ export function tableFindings(database: string, reports: readonly TableReport[])
         : [],
     )
     .slice(0, reportedMax)
+}
+
+/** Reports the strict tables that have an open doubt. */
+export function strictFindings(
+  database: string,
+  reports: readonly TableReport[],
+  isStrict: (table: string) => boolean,
+): Finding[] {
+  const names = reports
+    .filter(
+      ({ name, notices }) => isStrict(name) && notices.some(({ isDoubt }) => isDoubt === true),
+    )
+    .map(({ name }) => name)
+  if (names.length === 0) return []
+  return [
+    warn(
+      'databases',
+      `strict refuses queries of ${database} because of doubts about ${listed(names, reportedMax)}`,
+      `See the doubts and their remedies: rdb db:tables ${database}`,
+    ),
+  ]
 }
 
 /** Reports Parquet files whose first and last bytes are not the format's magic bytes. */

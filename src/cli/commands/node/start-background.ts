@@ -49,6 +49,11 @@ export async function startBackground(
     for (const { name, problem } of [...own, ...serverProblems(status.listedServers)])
       if (problem)
         await stderr.write(`warning: ${name}: ${problem.reason}\n  next: ${problem.nextStep}\n`)
+    const wasToJoin = options.join !== null || options.seeds.length > 0
+    if (wasToJoin && status.counters['seedsDoorsAnswered'] === 0 && status.members.alive <= 1)
+      await stderr.write(
+        `warning: The node has joined no other, so it runs alone and keeps trying.\n  next: Check the address of ${options.join === null ? '--seed' : '--join'}, and that a node runs there. rdb logs has the reason.\n`,
+      )
     if (isJson) return await stdout.write(jsonText(status))
     const { name, http, pid } = status
     const served = own

@@ -158,6 +158,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     { processRestarter },
     { NextStart },
     { writeStartFile },
+    { undoOfNewFolder },
   ] = await Promise.all([
     import('../../../node/config/options.ts'),
     import('../../node-process/logger.ts'),
@@ -171,10 +172,12 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     import('../../node-process/restarter.ts'),
     import('../../../node/restarts/next-start.ts'),
     import('../../../node/restarts/start-file.ts'),
+    import('../../node-process/new-folder.ts'),
   ])
   const sources = { flags, env, cwd, defaultName }
   const configuration = loadNodeConfiguration(sources)
   const { options } = configuration
+  const removeNewFolder = undoOfNewFolder(options.dataDir)
   const copy = logFileOf(options.dataDir) === null ? new LogCopy(options.dataDir) : null
   const log = await createLogger({
     copy,
@@ -209,6 +212,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
       await restarter.reportFailure(error).catch((cause: unknown) => {
         log.debug({ err: cause }, 'the failed start could not be reported')
       })
+      await removeNewFolder()
       throw error
     })
     const manager = serviceManager(env, log)
