@@ -1,4 +1,4 @@
-/** Removes the data folder of a first start that has failed, so that the command changes nothing. */
+/** Removes the data folder of a failed first start, so that the command changes nothing. */
 import { existsSync } from 'node:fs'
 import { readdir, rm, rmdir } from 'node:fs/promises'
 import { dirname, join, relative, sep } from 'node:path'

@@ -1,4 +1,4 @@
-/** A node whose disk fills up while it pools PostgreSQL connections and follows a DuckDB primary. */
+/** A node's disk fills up while it pools PostgreSQL connections and follows a DuckDB primary. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -68,8 +68,12 @@ export const steeringMethods = {
 }
 
 /** Expands `*` to all PostgreSQL databases. @throws MeshError ERR_OPTION_INVALID */
-async function namesOf({ databases, pauses, steering }: Deps, database: string): Promise<string[]> {
-  if (database !== '*') return [database]
+async function namesOf(deps: Deps, database: string): Promise<string[]> {
+  const { databases, pauses, steering } = deps
+  if (database !== '*') {
+    checkName(deps, database)
+    return [database]
+  }
   const names = new Set([
     ...databases.all().flatMap(({ name, isPostgres }) => (isPostgres ? name : [])),
     // A member does not announce a database whose servers it only lists.
@@ -81,15 +85,18 @@ async function namesOf({ databases, pauses, steering }: Deps, database: string):
 }
 
 /** @throws MeshError ERR_DATABASE_UNKNOWN, ERR_OPTION_INVALID */
-function orderFor(deps: Deps, database: string, leftMs: number): PauseOrder {
-  const { gate } = deps.pauses
-  if (!gate.has(database) && !deps.databases.get(database).isPostgres) {
+function checkName(deps: Deps, database: string): void {
+  if (!deps.pauses.gate.has(database) && !deps.databases.get(database).isPostgres) {
     deps.servedNodes(database)
     throw invalid(
       `${database} is no PostgreSQL database, so it cannot be paused or resumed`,
       'To maintain the host of a DuckDB primary, move its writes with rdb db:promote.',
     )
   }
+}
+
+function orderFor(deps: Deps, database: string, leftMs: number): PauseOrder {
+  const { gate } = deps.pauses
   return { database, by: deps.membership.self.peerId, version: gate.nextVersion(database), leftMs }
 }
 
