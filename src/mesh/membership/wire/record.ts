@@ -21,6 +21,7 @@ import { isPrice, PRICED_DATACENTERS_MAX, type Prices } from '../core/prices.ts'
 import { type MemberRecord, NODE_ROLES, type SeenPromotion } from '../core/types.ts'
 import { copyServerFromWire, copyServerToWire, isValidTimeline } from './copy-server.ts'
 import { contain, isCount, refuse, type Decoded } from './decoding.ts'
+import { packServers, unpackServers } from './packed-servers.ts'
 import { peerIdOfPublicKey, publicKeyBytes, publicKeyOfPeerId } from './peer-id.ts'
 
 /**
@@ -142,19 +143,24 @@ export function databasesFault(names: readonly string[]): string | null {
 export function encodeRecord(record: MemberRecord): Uint8Array {
   const fault = findFault(record)
   if (fault !== null) throw new RangeError(`a record that no member would accept: ${fault}`)
-  // So that members of version 0.2 accept the record, it leaves out servers, the last ones first.
+  // So that members of version 0.2 accept the record, it compresses servers, the last ones first.
   let bytes = encodeWithServers(record, record.databases.length)
   for (let count = record.databases.length >> 1; bytes.length > recordBounds.firstBytesMax;) {
     bytes = encodeWithServers(record, count)
     if (count === 0) break
     count >>= 1
   }
+  if (bytes.length > recordBounds.firstBytesMax) {
+    const bare = encodeWithServers(record, 0, false)
+    if (bare.length <= recordBounds.firstBytesMax || bytes.length > recordBounds.recordBytesMax)
+      bytes = bare
+  }
   if (bytes.length > recordBounds.recordBytesMax)
     throw new RangeError('a record that no member would accept: it is longer than 32 KiB')
   return bytes
 }
 
-function encodeWithServers(record: MemberRecord, serversMax: number): Uint8Array {
+function encodeWithServers(record: MemberRecord, serversMax: number, packsRest = true): Uint8Array {
   const { peerId, prices, ...fields } = record
   const { perGb = null, perGbTo = [], perSecond = null } = prices ?? {}
   const databases = record.databases.map(
@@ -169,8 +175,12 @@ function encodeWithServers(record: MemberRecord, serversMax: number): Uint8Array
         : { server: copyServerToWire(server, record) }),
     }),
   )
+  const rest = record.databases.map(({ server }, index) =>
+    packsRest && index >= serversMax ? server && copyServerToWire(server, record) : undefined,
+  )
   return wire.MemberRecord.encode({
     ...fields,
+    ...(rest.some(Boolean) && { packedServers: packServers(rest) }),
     publicKey: toWire(publicKeyOfPeerId(peerId)),
     tcpMultiaddrs: [...record.tcpMultiaddrs],
     datagramPublicKey: toWire(record.datagramPublicKey),
@@ -216,8 +226,11 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
     pricesTo: perGbTo,
     pricePerSecond: perSecond = null,
     role: statedRole,
+    packedServers,
     ...fields
   } = message.value
+  const packed = unpackServers(packedServers, recordBounds.databasesMax)
+  if (!packed.ok) return packed
   const role = NODE_ROLES.find((known) => known === statedRole)
   const peerId = peerIdOfPublicKey(publicKey)
   if (peerId === null) return refuse('the public key is not 32 bytes')
@@ -232,7 +245,8 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
     ...fields,
     ...(role && { role }),
     databases: [...databases, ...moreDatabases].map(
-      ({ name, primary, engine, server: sent, serverRoles, strongReads }) => {
+      ({ name, primary, engine, server: plain, serverRoles, strongReads }, index) => {
+        const sent = plain ?? packed.value[index]
         const server =
           sent === undefined ? null : copyServerFromWire(sent, { peerId, name: fields.name })
         const role = primary ? 'primary' : 'replica'

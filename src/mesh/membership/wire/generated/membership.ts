@@ -393,6 +393,7 @@ export interface MemberRecord {
   allDatabasesOf?: string
   role: string
   listsServers?: boolean
+  packedServers?: Uint8Array<ArrayBuffer>
 }
 
 export namespace MemberRecord {
@@ -552,6 +553,11 @@ export namespace MemberRecord {
         if (obj.listsServers != null) {
           w.uint32(368)
           w.bool(obj.listsServers)
+        }
+
+        if (obj.packedServers != null) {
+          w.uint32(378)
+          w.bytes(obj.packedServers)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -734,6 +740,10 @@ export namespace MemberRecord {
               obj.listsServers = reader.bool()
               break
             }
+            case 47: {
+              obj.packedServers = reader.bytes()
+              break
+            }
             default: {
               reader.skipType(tag & 7)
               break
@@ -754,6 +764,74 @@ export namespace MemberRecord {
 
   export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<MemberRecord>): MemberRecord {
     return decodeMessage(buf, MemberRecord.codec(), opts)
+  }
+}
+
+export interface PackedServers {
+  offers: DatabaseOffer[]
+}
+
+export namespace PackedServers {
+  let _codec: Codec<PackedServers>
+
+  export const codec = (): Codec<PackedServers> => {
+    if (_codec == null) {
+      _codec = message<PackedServers>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if (obj.offers != null && obj.offers.length > 0) {
+          for (const value of obj.offers) {
+            w.uint32(10)
+            DatabaseOffer.codec().encode(value, w)
+          }
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          offers: []
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              if (opts.limits?.offers != null && obj.offers.length === opts.limits.offers) {
+                throw new MaxLengthError('Decode error - repeated field "offers" had too many elements')
+              }
+
+              obj.offers.push(DatabaseOffer.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.offers$
+              } as object))
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, function * () {})
+    }
+
+    return _codec
+  }
+
+  export function encode (obj: Partial<PackedServers>): Uint8Array<ArrayBuffer> {
+    return encodeMessage(obj, PackedServers.codec())
+  }
+
+  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<PackedServers>): PackedServers {
+    return decodeMessage(buf, PackedServers.codec(), opts)
   }
 }
 

@@ -62,3 +62,24 @@ describe('the build in a record', () => {
     )
   })
 })
+
+it.each([
+  [100, 'tenant_'],
+  [200, 'tenant_'],
+  [255, 'a_tenant_with_a_long_name_'],
+])('a record keeps the servers of %i databases named %s', async (count, prefix) => {
+  const { peerId } = await createTestSigner(1)
+  const lineage = { system: '7312345678901234567', timeline: 2 }
+  const databases = Array.from({ length: count }, (_, index) => {
+    const sinceMs = 1_700_000_000_000 + 37 * index
+    const server = {
+      report: { ...lineage, state: 'primary', startedUs: 1_700_000_000_000_000 },
+      isOrphaned: false,
+      inUse: { ...lineage, peerId, name: 'other', term: 0, sinceMs, foundedMs: sinceMs },
+    } as const
+    return { name: prefix + String(index), role: 'primary', engine: 'postgres', server } as const
+  })
+  const bytes = encodeRecord(createTestRecord(peerId, { databases }))
+  expect(decodeRecord(bytes)).toMatchObject({ value: { databases } })
+  expect(bytes.length <= 8 << 10).toBe(count <= 200)
+})
