@@ -44,6 +44,7 @@ import { NO_PLUGINS, type NodePlugins } from './plugins.ts'
 import { openQueries } from '../queries/open-queries.ts'
 import { openTwoPhase } from '../queries/two-phase/open-two-phase.ts'
 import { openUsers } from '../servers/access/users/open-users.ts'
+import { servesPostgres } from '../servers/postgres/options.ts'
 import { openRestarts } from './restarts/open-restarts.ts'
 import { openAdvisoryLocks } from '../servers/postgres/stand-in/advisory-locks/open-advisory-locks.ts'
 import { openServerLinks } from '../servers/postgres/relay/links/open-server-links.ts'
@@ -196,6 +197,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     await hideFromGit(folder.path, log)
     isStarted = true
     messages.handleStarted()
+    if (servesPostgres(options.postgres)) await users.service.catchUp()
     return createMeshNode({ ...planes, advisoryLocks, control, closers })
   } catch (error) {
     await closers.close()

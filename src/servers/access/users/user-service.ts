@@ -12,6 +12,7 @@ import { applyUserCommand, type UserCommand } from './core/commands.ts'
 import { compareUsers, recordsOf, USER_ROUNDS_MAX, type UserDifference } from './core/exchange.ts'
 import { mergeUsers, type UserRecord } from './core/users.ts'
 import { MeshError } from '../../../base/errors.ts'
+import { waitAtMost } from '../../../base/time/clock.ts'
 import type { Coordination } from '../../../coordination/coordination.ts'
 import {
   USERS_REQUESTS,
@@ -28,6 +29,9 @@ import { type ComparisonDeps, Comparisons } from '../../../mesh/membership/compa
 import type { AllowedMember } from '../../../mesh/membership/access/peer-access.ts'
 
 const NO_DIFFERENCE: UserDifference = { lackedThere: [], lackedHere: [] }
+/** A starting node asks several peers, because one of them may have been away, too. */
+const CATCH_UP_PEERS = 3
+const CATCH_UP_MS = 2_000
 
 export interface UserServiceDeps extends ComparisonDeps {
   readonly store: UserStore
@@ -65,6 +69,14 @@ export class UserService {
     this.#agreement = agreement
     await this.#requests.serve((from, question) => this.#answer(from, question))
     this.#comparisons.start()
+  }
+
+  /** Learns the changes that this node has missed. Call it after the join, before any login. */
+  async catchUp(): Promise<void> {
+    const { mesh, clock, mayChange } = this.#deps
+    const peers = mesh.connectedPeers().filter(mayChange).slice(0, CATCH_UP_PEERS)
+    const comparisons = peers.map((peerId) => this.#comparisons.compare(peerId))
+    await waitAtMost(clock, CATCH_UP_MS, Promise.all(comparisons))
   }
 
   stop(): void {

@@ -83,7 +83,7 @@ async function start(peerId: string, group: MemoryCoordination | null = null): P
       mesh: {
         hasCurrentKey: () => node.proves,
         renew: () => Promise.resolve(),
-        connectedPeers: () => [],
+        connectedPeers: () => nodes.filter((other) => other !== node).map((other) => other.peerId),
         onConnection: (handler) => {
           node.onConnection = handler
         },
@@ -127,6 +127,17 @@ describe('a change', () => {
     await expect(one.service.change({ action: 'remove', name: 'ann' })).rejects.toThrow(
       'no user is called ann',
     )
+  })
+
+  it('is known to a returning member once it has caught up', async () => {
+    const [away, alsoAway, one] = [await start('a'), await start('b'), await start('c')]
+    await one.service.change(add('ann'))
+    away.isUp = alsoAway.isUp = false
+    await one.service.change({ action: 'remove', name: 'ann' })
+    away.isUp = alsoAway.isUp = true
+    expect(away.names()).toEqual(['ann'])
+    await away.service.catchUp()
+    expect(away.names()).toEqual([])
   })
 
   it('is refused by a member whose rules forbid it, and names the rule', async () => {
