@@ -47,6 +47,7 @@ import type { StatementKind } from './statements/statement-kinds.ts'
 import { CODE_QUERY } from './statements/stored-code.ts'
 import { WorkerStatements } from './statements/worker-statements.ts'
 import { Transactions, type TransactionsDeps } from './transactions.ts'
+import { cut } from './connections/query-run.ts'
 import { executeWrite, type WritesDeps } from './writes.ts'
 import { type PoolView, viewsOf } from './pool/pool-view.ts'
 import { addressOf } from './target/server-addresses.ts'
@@ -121,7 +122,9 @@ export class Engine implements PostgresEngine {
     this.#transactionPool = target.connectionsMax === 1 ? new ClientPool(target, log) : this.#pool
     const preparedPool = new ClientPool({ ...target, connectionsMax: 1 }, log)
     this.#timelines = new TimelineCheck(database, this.failover)
+    const atReplica = new Set<PooledConnection>()
     const links: ServerLinksDeps = {
+      onSilent: () => atReplica.forEach(({ client }) => cut(client)),
       pool: this.#pool,
       isForSession: target.pool === 'session',
       termsOf: (user) => this.#verifiers.termsOf(user),
@@ -206,6 +209,7 @@ export class Engine implements PostgresEngine {
     this.#reads = new Reads(reads)
     const transactions: TransactionsDeps = {
       max: this.transactionsMax,
+      atReplica,
       pool: this.#transactionPool,
       timelines: this.#timelines,
       classifier: this.#classifier,

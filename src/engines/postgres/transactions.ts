@@ -29,6 +29,8 @@ const LOCK_TIMEOUT_MS = 2_000
 export interface TransactionsDeps {
   /** Maximum number of transactions that hold a connection. */
   readonly max: number
+  /** The connections of open transactions at a replica, which are cut if it stays silent. */
+  readonly atReplica: Set<PooledConnection>
   readonly pool: ClientPool
   readonly timelines: TimelineCheck
   readonly classifier: StatementClassifier
@@ -83,6 +85,7 @@ export class Transactions {
       releaseSlot()
       throw await this.#failedBegin(error, signal)
     }
+    if (!this.#deps.isPrimary()) this.#deps.atReplica.add(on)
     try {
       return await PostgresTransaction.begin({
         on,
@@ -98,6 +101,7 @@ export class Transactions {
         release: (state) => {
           // Clear the catalog caches after a rollback, too: they may hold changes that are undone.
           if (access === 'write') forget()
+          this.#deps.atReplica.delete(on)
           pool.release(on, state, true)
           releaseSlot()
         },

@@ -26,6 +26,8 @@ const IDLE_MS = 60_000
 const SILENT_MS = 3_000
 
 export interface ServerLinksDeps extends PooledLinkDeps {
+  /** Called when the sessions give a silent server up. */
+  readonly onSilent?: () => void
   /** Implemented by `RoleVerifiers.termsOf`. */
   readonly termsOf: (user: string) => Promise<string | null>
   readonly code: VersionSource
@@ -176,7 +178,9 @@ export class ServerLinks {
     clearTimeout(this.#silence)
     this.#silence = setTimeout(
       guarded(() => {
-        if (this.#deps.server.isSilent) this.endAll()
+        if (!this.#deps.server.isSilent) return
+        this.endAll()
+        this.#deps.onSilent?.()
       }),
       SILENT_MS,
     ).unref()

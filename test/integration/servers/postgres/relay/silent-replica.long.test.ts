@@ -171,5 +171,22 @@ describe.skipIf(postgresBin === null)('a replica', () => {
         return line.cutsAt === null
       })
     })
+
+    if (place === 'local')
+      it('ends a transaction of the library if it stays silent', async () => {
+        await atReplica()
+        const library = await connect({ dataDir: entry.dataDir })
+        onTestFinished(() => library.close())
+        const work = library.transaction(
+          'shop',
+          async (one) => {
+            expect(await collect((await one.query(READ)).rows())).toEqual([{ port: replica.port }])
+            line.hold()
+            await one.query(READ)
+          },
+          { readOnly: true },
+        )
+        await expect(work).rejects.toMatchObject({ code: 'ERR_TRANSACTION_LOST' })
+      })
   })
 })
