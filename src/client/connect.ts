@@ -137,13 +137,17 @@ class NodeClient implements Client {
   }
 
   async #send(request: QueryRequest, signal: AbortSignal | undefined): Promise<QueryResponse> {
+    let judged = request
+    const onWrite = (): void => {
+      judged = { ...request, access: 'write' }
+    }
     try {
       return await this.#positions.send(request, (positioned) =>
-        this.#sender.send(positioned, signal),
+        this.#sender.send({ ...positioned, onWrite }, signal),
       )
     } catch (error) {
       if (isHandedBack(error, request)) return await this.#send(request, signal)
-      const isInDoubt = error instanceof MeshError && isUnanswered(error) && mayCommit(request)
+      const isInDoubt = error instanceof MeshError && isUnanswered(error) && mayCommit(judged)
       throw isInDoubt ? unknownOutcome(error) : error
     }
   }

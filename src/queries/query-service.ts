@@ -20,6 +20,7 @@ import type {
   QueryResponse,
 } from '../query-protocol/types.ts'
 import type { QueryRequest, RouteReport, TransactionStep } from '../query-protocol/wire/types.ts'
+import { namesPlace, type RouteHints } from '../sql/hints.ts'
 import { mayCommit } from '../query-protocol/write-outcome.ts'
 import { readHints } from '../sql/hint-comments.ts'
 import type { AdmissionDriver } from './admission/admission-driver.ts'
@@ -165,9 +166,12 @@ export class QueryService {
     const relay = relayDecision(asked, this.#deps.self.peerId, this.#deps.isReachable)
     if (relay.kind === 'refuse')
       throw new MeshError(relay.code, relay.reason, { details: { started: 'no' } })
+    const onWrite = (): void => {
+      if (!signal.aborted) context.beginWrite?.()
+    }
     if (relay.kind === 'relay') {
       if (mayCommit(asked)) context.beginWrite?.()
-      return await this.#relay(relay.to, { ...asked, visited: relay.visited }, signal)
+      return await this.#relay(relay.to, { ...asked, visited: relay.visited, onWrite }, signal)
     }
     const isEntry = visited.length === 0
     this.#deps.permissions?.check('queries', { remote, visited })
@@ -190,10 +194,17 @@ export class QueryService {
     const engine = this.#engineOf(database)
     const hints = withStrictTables(readHints(sql, request.hints), engine)
     // Don't trust the sender's classification: the engine that runs the query decides.
-    const access = await this.#classify(engine, request, signal)
+    const found = await this.#classify(engine, request, signal)
+    // The sender may repeat a read elsewhere. A replica refuses the write in any case.
+    const isMisjudged = !isEntry && request.access === 'read' && found === 'write'
+    if (isMisjudged && engine?.kind === 'postgres' && engine.role === 'primary')
+      throw new MeshError('ERR_SQL', 'the statement was sent as a read, but it writes', {
+        details: { started: 'no', writes: true },
+      })
+    const access = found === 'unknown' && this.#isForPrimary(request, hints) ? 'write' : found
     const priority = hints.priority ?? request.priority
     watch?.handleClassified(access, priority)
-    if (rights !== null) checkAccess(rights, access)
+    if (rights !== null) checkAccess(rights, found)
     const tables = isEntry ? (engine?.tablesOf?.(sql) ?? []) : []
     // Part of the reads of a hot table goes to peers.
     const isHot =
@@ -203,7 +214,7 @@ export class QueryService {
     // The stream of a peer carries the queries of all its clients.
     const client = isEntry ? context.session : undefined
     const placed: PlacedRequest = {
-      request: { ...request, access, priority },
+      request: { ...request, access, priority, ...(access === 'unknown' && { onWrite }) },
       hints,
       isHot,
       tables,
@@ -234,6 +245,13 @@ export class QueryService {
     if (response.warnings !== undefined && ranAs === 'read')
       await refuseDoubts(response, hints, engine)
     return this.#deps.pricing?.learning(response) ?? response
+  }
+
+  /** Whether a statement that looks like a write skips the replicas, which would only refuse it. */
+  #isForPrimary(request: QueryRequest, hints: RouteHints): boolean {
+    if (request.visited.length > 0 || namesPlace(hints) || !mayCommit(request)) return false
+    const owner = this.#deps.databases.get(request.database)
+    return owner.isReplicated && owner.hasWriter()
   }
 
   #across(): AcrossDatabases {

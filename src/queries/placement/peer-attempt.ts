@@ -135,7 +135,8 @@ export async function askPeer(
     signal.removeEventListener('abort', abort)
     // The caller must learn why the attempt was aborted, whatever the stream made of it. For a
     // write that the caller has stopped, only the stream's error says whether something was kept.
-    const isOutcome = signal.aborted && mayCommit(request)
+    const isInDoubt = error instanceof MeshError && error.code === 'ERR_QUERY_AMBIGUOUS'
+    const isOutcome = signal.aborted && (isInDoubt || mayCommit(request))
     const reason: unknown =
       controller.signal.aborted && controller.signal.reason instanceof MeshError && !isOutcome
         ? controller.signal.reason

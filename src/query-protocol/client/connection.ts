@@ -373,6 +373,7 @@ export class ClientConnection implements QueryConnection {
       query.handleEnd(frame.end)
       this.#reportLoad(query.trailer, frame.end.inFlight)
     } else if (frame.hello !== undefined) this.#onHello?.(frame.hello)
+    else if (frame.writing !== undefined) this.#queries.get(frame.writing)?.handleWriting()
     return frame.batch === undefined
   }
 

@@ -70,6 +70,7 @@ export class ClientQuery {
   readonly #onAbort: (() => void) | null = null
   #resolve!: (response: QueryResponse) => void
   #reject!: (error: MeshError) => void
+  #isFoundToWrite = false
   #responded = false
   #ended = false
   #error: MeshError | null = null
@@ -112,7 +113,7 @@ export class ClientQuery {
         const cancelled = new MeshError('ERR_QUERY_CANCELLED', 'the caller cancelled the query')
         // A server that has failed will not report the outcome.
         const isLost = signal.reason instanceof MeshError && isUnanswered(signal.reason)
-        if (isLost && mayCommit(request)) this.stop(unknownOutcome(signal.reason))
+        if (isLost && this.#mayCommit) this.stop(unknownOutcome(signal.reason))
         else this.#interrupt(cancelled)
       })
       signal.addEventListener('abort', this.#onAbort)
@@ -133,6 +134,16 @@ export class ClientQuery {
     return this.#trailer
   }
 
+  get #mayCommit(): boolean {
+    return this.#isFoundToWrite || mayCommit(this.request)
+  }
+
+  /** The server runs the statement as a write, although its text looks like a read. */
+  handleWriting(): void {
+    this.#isFoundToWrite = true
+    this.request.onWrite?.()
+  }
+
   handleDue(): void {
     this.#interrupt(
       new MeshError(
@@ -145,7 +156,7 @@ export class ClientQuery {
   /** Stops the query. A write that was sent waits for the server to say what became of it. */
   #interrupt(reason: MeshError): void {
     if (this.#ended || this.#write !== null) return
-    if (this.id === 0 || this.#responded || !mayCommit(this.request)) return this.stop(reason)
+    if (this.id === 0 || this.#responded || !this.#mayCommit) return this.stop(reason)
     this.#write = new PendingWrite(this.#clock, (error) => this.fail(error))
     this.#write.waitsAfter(reason)
     this.connection?.cancel(this)
@@ -153,7 +164,7 @@ export class ClientQuery {
 
   handleFailure(error: MeshError): void {
     const isInDoubt = this.connection?.reportsOutcomes !== true && isStop(error)
-    this.fail(isInDoubt && mayCommit(this.request) ? unknownOutcome(error) : error)
+    this.fail(isInDoubt && this.#mayCommit ? unknownOutcome(error) : error)
   }
 
   /** Returns false for a frame that is not allowed. */
@@ -256,7 +267,7 @@ export class ClientQuery {
   /** Ends the query at the client, and drops the batches that nobody has read. */
   fail(cause: MeshError): void {
     if (this.#ended) return
-    const isCutOff = this.#responded && mayCommit(this.request)
+    const isCutOff = this.#responded && this.#mayCommit
     const error = isCutOff ? amongRows(cause) : (this.#write?.explain(cause) ?? cause)
     this.#error = error
     this.#first = this.#last = null

@@ -18,7 +18,7 @@ import type { ServerContext } from './context.ts'
 import type { QueryResponse } from '../types.ts'
 import type { QueryRequest } from '../wire/types.ts'
 import { loggedError } from '../logged-error.ts'
-import { PendingWrite } from '../write-outcome.ts'
+import { mayCommit, PendingWrite } from '../write-outcome.ts'
 
 /** The stream of a query. Shared by all queries of the stream, to save closures for each query. */
 export interface QueryHost {
@@ -101,7 +101,10 @@ export class ServedQuery {
   /** See `QueryContext.beginWrite`. */
   beginWrite(): void {
     if (this.#stopped !== null) throw this.#stopped
-    this.#write ??= new PendingWrite(this.#context.clock, (error) => this.halt(error))
+    if (this.#write !== null) return
+    this.#write = new PendingWrite(this.#context.clock, (error) => this.halt(error))
+    if (this.#request.access === 'unknown' && !mayCommit(this.#request))
+      this.#host.sendAnswer(encodeFrame({ writing: this.id }))
   }
 
   /** Stops the query. A write goes on until its outcome is known, or for a short time. */

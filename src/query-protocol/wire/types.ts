@@ -68,6 +68,8 @@ export interface QueryRequest {
   readonly lockTimeoutMs?: number | undefined
   /** The same object for all queries of one PostgreSQL client. It does not leave the node. */
   readonly connection?: object
+  /** Called when the server finds that the statement writes, although it looks like a read. */
+  readonly onWrite?: () => void
   /**
    * Number of rows after which the client stops reading on purpose, so that the query log does not
    * call the query cancelled. Not sent to other nodes.

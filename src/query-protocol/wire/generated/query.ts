@@ -13,6 +13,7 @@ export interface Frame {
   cancel?: Cancel
   attach?: Attach
   hello?: Hello
+  writing?: number
 }
 
 export namespace Frame {
@@ -68,6 +69,11 @@ export namespace Frame {
         if (obj.hello != null) {
           w.uint32(74)
           Hello.codec().encode(obj.hello, w)
+        }
+
+        if (obj.writing != null) {
+          w.uint32(80)
+          w.uint32(obj.writing)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -134,6 +140,10 @@ export namespace Frame {
               obj.hello = Hello.codec().decode(reader, reader.uint32(), {
                 limits: opts.limits?.hello
               } as object)
+              break
+            }
+            case 10: {
+              obj.writing = reader.uint32()
               break
             }
             default: {

@@ -6,7 +6,8 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { connect as connectLibrary } from '../../../../src/index.ts'
 import { type NodeProcess, TestMesh, until } from '../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 
@@ -114,6 +115,26 @@ describe.skipIf(postgresBin === null)('a client of a mesh', () => {
     await holder.query('COMMIT')
     expect(outcome).toMatchObject({ code: '57014' })
     expect((await client.query('SELECT 1')).rowCount).toBe(1)
+  })
+
+  it.each(NODES)('hears at %s that a SELECT which timed out may have written', async (node) => {
+    await server.sql(`CREATE TABLE ${node} (id int);
+      CREATE FUNCTION add_${node}() RETURNS int SECURITY DEFINER LANGUAGE sql
+        AS 'INSERT INTO ${node} VALUES (1) RETURNING id'`)
+    const awaitStandby = async (name: string): Promise<void> => {
+      await server.sql(`ALTER SYSTEM SET synchronous_standby_names = '${name}'`)
+      await server.sql('SELECT pg_reload_conf()')
+      await expect.poll(() => server.sql('SHOW synchronous_standby_names')).toBe(name)
+    }
+    const library = await connectLibrary({ dataDir: nodes[node].dataDir })
+    onTestFinished(() => library.close())
+    onTestFinished(() => awaitStandby(''))
+    const add = (timeoutMs: number) =>
+      library.query(`SELECT add_${node}()`, { database: 'shop', timeoutMs })
+    await add(20_000)
+    await awaitStandby('absent')
+    await expect(add(1_000)).rejects.toMatchObject({ code: 'ERR_QUERY_AMBIGUOUS' })
+    await expect.poll(() => server.sql(`SELECT count(*) FROM ${node}`)).toBe('2')
   })
 
   it('is offered the whole version of the protocol', async () => {

@@ -2,6 +2,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { connect } from '../../../../src/index.ts'
 import { Connection } from '../../../conformance/differential/connection.ts'
 import { type Request, simple } from '../../../conformance/differential/requests.ts'
 import { client } from '../../../support/postgres-messages.ts'
@@ -167,4 +168,23 @@ describe.each(NAMES)('at the %s node', (name) => {
     await node.rdb(['shell', 'shop'], { stdin: `BEGIN; ${add(5)}; COMMIT; ${add(6)}; ${add(7)};` })
     expect(await takeRows()).toBe('1,2,3,4,5,6,7')
   })
+})
+
+it('a write from the node without a copy does not wait for a hung follower', async () => {
+  const library = await connect({ dataDir: (nodes.get('entry') as NodeProcess).dataDir })
+  const [primary, follower] = [nodes.get('primary'), nodes.get('follower')]
+  const options = { database: 'shop', route: 'consistency=eventual', timeoutMs: 2_000 }
+  await Promise.all([primary?.drill(95, 10), follower?.drill(10, 10)])
+  await until('a read at the follower', async () => {
+    const { route } = await library.query('FROM t', options)
+    return route?.executedBy.name === 'follower'
+  })
+  follower?.child.kill('SIGSTOP')
+  try {
+    await library.query(add(1), options)
+  } finally {
+    follower?.child.kill('SIGCONT')
+    await Promise.all([library.close(), primary?.drill(10, 10)])
+  }
+  expect(await takeRows()).toBe('1')
 })
