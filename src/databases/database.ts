@@ -61,6 +61,8 @@ export class Database {
   #list: ServerList | null = null
   readonly #servers: ListedServers
   #localSinceMs = -Infinity
+  /** Whether this node has restarted, and has not seen a primary since. */
+  #hasRestarted: boolean
   settings: ReadSettings = {}
   #unsubscribe: (() => void) | undefined
   #unready: { readonly atMs: number; readonly reasons: Promise<readonly string[]> } | null = null
@@ -68,6 +70,7 @@ export class Database {
   constructor(name: string, deps: DatabaseDeps, memory: PrimaryMemory | null = null) {
     this.name = name
     this.#deps = deps
+    this.#hasRestarted = memory !== null
     const shared = { ...deps, database: name }
     this.#writer = new Writer({
       ...shared,
@@ -258,9 +261,9 @@ export class Database {
     return level === 'latest' && this.#rulesOutPrimary(hints) ? DEFAULT_CONSISTENCY : level
   }
 
-  /** Whether a read is recorded, because a later one at the default level could see less. */
-  recordsRead(hints: Partial<RouteHints>): boolean {
-    const mayGoBack = this.#local === null ? this.#rulesOutPrimary(hints) : !this.#local.isSource
+  /** Whether reads are recorded, because a later one at the default level could see less. */
+  get recordsReads(): boolean {
+    const mayGoBack = this.#local?.isSource !== true
     return mayGoBack && this.settings.consistency === undefined && this.isReplicated
   }
 
@@ -543,6 +546,9 @@ export class Database {
     this.#writer.handleOffer(self, this.offer)
     this.#writer.settle(this.#local?.engine.failover)
     this.#writer.checkRivals(self, this.offer)
+    if (!this.#hasRestarted || this.#answeringPrimary() === undefined) return
+    this.#hasRestarted = false
+    if (this.recordsReads) this.reads.handleRestart()
   }
 
   /** Takes a member's copy from its record, or null. Returns whether `settle` must follow. */

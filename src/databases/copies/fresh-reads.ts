@@ -40,6 +40,7 @@ export class FreshReads {
   readonly #used = new Set<string>()
   /** Those of them that have given no position since the primary went down. */
   readonly #silent = new Set<string>()
+  #hasCompared = false
 
   constructor(deps: FreshReadsDeps) {
     this.#deps = deps
@@ -153,16 +154,30 @@ export class FreshReads {
     return record
   }
 
+  /** Call it once after a restart of this node, when a primary at another place answers. */
+  handleRestart(): void {
+    this.#seen.handleRestart()
+  }
+
+  /** Adds what a client may have read before this node restarted to its record. */
+  inherit(client: ClientRecord): void {
+    this.#seen.inherit(client)
+  }
+
   /** Call it when a copy has answered a read of a client, before the client hears of it. */
   handleRead(client: ClientRecord, peerId: string): void {
-    const { self, copies } = this.#deps
+    const { self, copies, local } = this.#deps
+    // At a node without a copy, only reads whose hints rule the primary out are compared.
+    this.#seen.asksAhead = this.#hasCompared || local() !== null
     // A read that leaves this node must have the local copy's state in any case.
     if (peerId !== self.peerId && copies.copyAt(peerId)?.hasPositions === true)
       this.#seen.handleRead(client, peerId)
   }
 
   /** Whether a copy may lack what a client has read at others. Null if it surely does not. */
-  lacksSeen(client: ClientRecord, peerId: string): Promise<boolean> | null {
+  lacksSeen(client: ClientRecord, peerId: string, level: ReadLevel): Promise<boolean> | null {
+    if (level === 'strong' || (level === 'latest' && this.#deps.isPrimaryUp())) return null
+    if (level !== 'latest') this.#hasCompared = true
     if (this.#seen.isKnownAt(client, peerId)) return null
     if (this.#deps.copies.copyAt(peerId)?.isPrimary === true) return null
     return this.#seen.isMissingAt(client, peerId)

@@ -17,6 +17,8 @@ const ASK_EVERY_MS = 100
 const COPIES_MAX = 16
 /** A peer that is silent for this long may hang, and must not hold up reads elsewhere. */
 const ANSWER_MS = 500
+/** Stands for all copies that clients have read before this node restarted. */
+const ANY_COPY = '*'
 
 export interface SeenStatesDeps extends ReplicaProgressDeps {
   /** Returns a position that covers all that a copy has shown, or null. Never rejects. */
@@ -34,6 +36,9 @@ export class SeenStates {
   readonly #unasked = new Map<string, SeenState>()
   #timer: Timer | null = null
   #nextMs = -Infinity
+  #beforeRestart: SeenState | null = null
+  /** While false, peers are not asked in advance, because no read needs their answers. */
+  asksAhead = true
 
   constructor(deps: SeenStatesDeps) {
     this.#deps = deps
@@ -43,8 +48,20 @@ export class SeenStates {
   /** Call it when a peer has answered a read, before the client hears of it. */
   handleRead(client: ClientRecord, peerId: string): void {
     const state = this.#unasked.get(peerId) ?? this.#add(peerId)
+    if (this.asksAhead) this.#askSoon()
     if (client.seen.includes(state)) return
     client.seen = [...client.seen.filter((one) => one.peerId !== peerId), state].slice(-COPIES_MAX)
+  }
+
+  /** Asks the primary for a position that covers all reads from before this node's restart. */
+  handleRestart(): void {
+    this.#beforeRestart = { peerId: ANY_COPY, reachedBy: new Set(), position: this.#ask(ANY_COPY) }
+  }
+
+  /** Adds those reads to the record of a client that may be older than this process. */
+  inherit(client: ClientRecord): void {
+    const state = this.#beforeRestart
+    if (state !== null && !client.seen.includes(state)) client.seen = [state, ...client.seen]
   }
 
   /** Whether a copy is known to have all that the client has read. */
@@ -85,15 +102,18 @@ export class SeenStates {
   }
 
   #add(peerId: string): SeenState {
-    const { clock } = this.#deps
     const state = { peerId, reachedBy: new Set([peerId]) }
     this.#unasked.set(peerId, state)
+    return state
+  }
+
+  #askSoon(): void {
+    const { clock } = this.#deps
     this.#timer ??= clock.setTimer(Math.max(0, this.#nextMs - clock.nowMs()), () => {
       this.#timer = null
       this.#nextMs = clock.nowMs() + ASK_EVERY_MS
       for (const one of this.#unasked.values()) background(this.#positionOf(one))
     })
-    return state
   }
 
   #positionOf(state: SeenState): Promise<string | null> {
@@ -110,7 +130,7 @@ export class SeenStates {
   /** The primary answers for a replica that cannot, or that still reports an old timeline. */
   async #ask(peerId: string): Promise<string | null> {
     const { positionAt, askCommitted, isSuperseded } = this.#deps
-    const shown = await this.#inTime(positionAt(peerId))
+    const shown = peerId === ANY_COPY ? null : await this.#inTime(positionAt(peerId))
     if (shown !== null && !isSuperseded(shown)) return shown
     return (await this.#inTime(askCommitted())) ?? shown
   }

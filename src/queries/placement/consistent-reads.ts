@@ -59,7 +59,8 @@ export async function inOrder(
   run: () => Promise<QueryResponse>,
 ): Promise<QueryResponse> {
   const { reads } = database
-  const lacks = reader?.isCompared === true ? reads.lacksSeen(reader.record, peerId) : null
+  const isCompared = reader?.isCompared === true && consistency !== 'latest'
+  const lacks = isCompared ? reads.lacksSeen(reader.record, peerId, consistency) : null
   const doubt = consistency === 'latest' ? reads.mayGoBackAt(peerId) : lacks
   const mayGoBack = doubt !== null && (await doubt)
   const response = await run()

@@ -4,6 +4,7 @@
  */
 import { anySignal } from '../../base/any-signal.ts'
 import type { Database } from '../../databases/database.ts'
+import { mayCommit } from '../../query-protocol/write-outcome.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import { namesLevel, NO_HINTS, type RouteHints } from '../../sql/hints.ts'
@@ -139,7 +140,10 @@ export class Placement {
             ? dropIfSilent(visit, run, ({ batches }) => batches[Symbol.asyncIterator]().return?.())
             : abortIfSilent(visit, new AbortController(), run)
         }),
-      there: (asked, visit, target, signals) => {
+      there: (given, visit, target, signals) => {
+        const isLimited = read.isLong !== undefined && !mayCommit(given) && limitsReads(visit)
+        // The peer refuses a write that is sent as a read, so the statement may safely run again.
+        const asked: QueryRequest = isLimited ? { ...given, access: 'read' } : given
         const visitCopy = (): Promise<QueryResponse> =>
           this.#consistently(visit, forPeer(asked, visit.hints), signal, (covered) => {
             read.sentMs = clock.nowMs()
@@ -151,8 +155,7 @@ export class Placement {
               ? abortIfSilent(visit, signals.controller, run)
               : run()
           })
-        if (read.isLong === undefined || asked.access !== 'read' || !limitsReads(visit))
-          return visitCopy()
+        if (!isLimited) return visitCopy()
         return this.#long.ifShort(visit, asked.sql, signals.controller, visitCopy).then((whole) => {
           if (whole !== null) return whole
           read.isLong = true
@@ -251,11 +254,12 @@ export class Placement {
 
   /** Null if the read is not recorded. */
   readerOf(database: Database, { connection }: QueryRequest, hints: RouteHints): Reader | null {
-    if (!database.recordsRead(hints)) return null
+    if (!database.recordsReads) return null
     const record =
       hints.session === null
         ? database.reads.recordOf(connection)
         : this.#deps.sessions.recordOf(database.name, hints.session)
+    if (connection === undefined || hints.session !== null) database.reads.inherit(record)
     return { record, isCompared: !namesLevel(hints) }
   }
 

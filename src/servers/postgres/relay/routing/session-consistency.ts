@@ -23,7 +23,7 @@ type Owner = Pick<
   | 'isPrimaryAt'
   | 'primary'
   | 'reads'
-  | 'recordsRead'
+  | 'recordsReads'
   | 'settings'
 >
 
@@ -88,7 +88,9 @@ export class SessionConsistency {
   /** Compares a server with those that the session has read at. Null if that needs no wait. */
   beforeReadsAt({ peerId, hints }: ReadServer): Promise<unknown> | null {
     this.#lacksSeen = false
-    const doubt = namesLevel(hints) ? null : this.#owner().reads.lacksSeen(this.#record, peerId)
+    if (namesLevel(hints)) return null
+    const owner = this.#owner()
+    const doubt = owner.reads.lacksSeen(this.#record, peerId, owner.consistencyOf(hints))
     return doubt?.then((lacks) => (this.#lacksSeen = lacks)) ?? null
   }
 
@@ -174,7 +176,7 @@ export class SessionConsistency {
   handleAnswer(): void {
     const server = this.#server
     if (!this.#isWriting) {
-      if (server !== null && this.#owner().recordsRead(server.hints) && !this.#isAtPrimary)
+      if (server !== null && this.#owner().recordsReads && !this.#isAtPrimary)
         this.#owner().reads.handleRead(this.#record, server.peerId)
       return
     }

@@ -40,32 +40,34 @@ describe.skipIf(postgresBin === null)("at a lagging replica's node", () => {
     return n + 1
   }
 
+  async function start(name: string, server?: TestServer): Promise<void> {
+    port = await freePort()
+    const dataDir = join(folder, name)
+    nodes.push(
+      await createNode({
+        name,
+        dataDir,
+        seeds: nodes[0]?.tcpMultiaddrs.slice(0, 1) ?? [],
+        listen: '127.0.0.1:0',
+        latencyThreshold: '60s',
+        labels: { is: name },
+        postgres: { listen: `127.0.0.1:${port}` },
+        databases: server ? { shop: server.url() } : {},
+      }),
+    )
+    await callControlOnce(
+      { dataDir },
+      { method: 'drill-start', cpuPercent: 10, memoryPercent: 10, forMs: 600_000 },
+    )
+  }
+
   beforeAll(async () => {
     const primary = await TestServer.create(['autovacuum = off'])
     await primary.sql('CREATE TABLE visits AS SELECT 0 AS n')
     const ahead = await TestServer.replicaOf(primary)
     servers = { primary, ahead, behind: await TestServer.replicaOf(primary) }
     folder = await mkdtemp(join(tmpdir(), 'reedbase-older-rows-'))
-    for (const [name, server] of Object.entries(servers)) {
-      port = await freePort()
-      const dataDir = join(folder, name)
-      nodes.push(
-        await createNode({
-          name,
-          dataDir,
-          seeds: nodes[0]?.tcpMultiaddrs.slice(0, 1) ?? [],
-          listen: '127.0.0.1:0',
-          latencyThreshold: '60s',
-          labels: { is: name },
-          postgres: { listen: `127.0.0.1:${port}` },
-          databases: { shop: server.url() },
-        }),
-      )
-      await callControlOnce(
-        { dataDir },
-        { method: 'drill-start', cpuPercent: 10, memoryPercent: 10, forMs: 600_000 },
-      )
-    }
+    for (const [name, server] of Object.entries(servers)) await start(name, server)
     for (const name of Object.keys(servers))
       await until(name, () => read(`label=is=${name}`).catch(() => false))
   })
@@ -131,5 +133,52 @@ describe.skipIf(postgresBin === null)("at a lagging replica's node", () => {
     expect(await moving('local-only')).toEqual({ n: n - 1, notices: 1 })
     expect(await moving('local-only')).toEqual({ n: n - 1, notices: 1 })
     expect(await staying('local-only')).toEqual({ n: n - 1, notices: 0 })
+  })
+
+  it('a query says so after the node has restarted', async () => {
+    const n = await fallBehind()
+    expect(await read('label=is=primary')).toEqual({ n, warnings: [] })
+    await nodes.pop()?.stop('a restart')
+    await start('behind', servers.behind)
+    for (const route of ['local-only', 'local-only, session=own'])
+      expect(await read(route)).toEqual({ n: n - 1, warnings: ['older-rows'] })
+    await resume()
+    await expect.poll(() => read('local-only')).toEqual({ n, warnings: [] })
+  })
+
+  it('a query from a node without a copy says so after one without a hint', async () => {
+    await start('entry')
+    await until('the replica', () => read('label=is=behind, consistency=node').catch(() => false))
+    const n = await fallBehind()
+    expect(await read('')).toEqual({ n, warnings: [] })
+    expect(await read('label=is=behind')).toEqual({ n: n - 1, warnings: ['older-rows'] })
+    await resume()
+    await expect.poll(() => read('label=is=behind')).toEqual({ n, warnings: [] })
+  })
+
+  it('a large read from there leaves the replicas, even if it calls a stored function', async () => {
+    await servers.primary.sql(`CREATE FUNCTION pad(int) RETURNS text STABLE LANGUAGE sql
+      AS $$ SELECT repeat('x', $1) $$`)
+    await callControlOnce(
+      { dataDir: join(folder, 'primary') },
+      { method: 'drill-start', cpuPercent: 95, memoryPercent: 10, forMs: 600_000 },
+    )
+    const isAtReplica = async (sql: string) =>
+      (await shown(await node().query(sql, { database }))).n
+    const padded = (bytes: number) =>
+      `SELECT inet_server_port() <> ${servers.primary.port} AS n, pad(${bytes})`
+    await until('a read at a replica', () => isAtReplica(padded(1)))
+    expect(await isAtReplica(padded(2 << 20))).toBe(false)
+  })
+
+  it('a read from there that turns out to write runs once', async () => {
+    await servers.primary.sql(
+      "CREATE SEQUENCE ids; CREATE VIEW next AS SELECT nextval('ids')::int n",
+    )
+    const texts = ['TABLE next', "SELECT nextval('ids')::int AS n"]
+    let n = 0
+    for (const route of ['', 'label=is=primary'])
+      for (const sql of texts)
+        expect((await shown(await node().query(sql, { database, route }))).n).toBe(++n)
   })
 })
