@@ -86,6 +86,7 @@ export class Database {
     this.reads = new FreshReads({
       ...deps,
       copies: this,
+      hasRestarted: () => this.#hasRestarted,
       local: () => this.#local,
       primary: () => this.primary,
       isPrimaryUp: () => this.#answeringPrimary() !== undefined,

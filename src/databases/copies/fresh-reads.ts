@@ -21,6 +21,8 @@ const USED_MAX = 64
 const HOPELESS_LAG_MS = 2_000
 
 export interface FreshReadsDeps extends ReadPositionsDeps {
+  /** Whether this node has restarted, and has not seen a primary since. */
+  readonly hasRestarted?: () => boolean
   readonly copies: {
     readonly isReplicated: boolean
     readonly listed: ReadonlyArray<{ readonly address: string }>
@@ -144,7 +146,7 @@ export class FreshReads {
   hasLostSightAt(peerId: string): boolean {
     const isOtherSilent = this.#silent.size > Number(this.#silent.has(peerId))
     const isUnknown = this.positions.hasUncovered || isOtherSilent || this.#ofReplicas.isOverdue
-    return isUnknown && !this.#deps.isPrimaryUp()
+    return (isUnknown || this.#deps.hasRestarted?.() === true) && !this.#deps.isPrimaryUp()
   }
 
   /** Returns the record of a connection. All queries without one share a record. */
@@ -157,6 +159,7 @@ export class FreshReads {
   /** Call it once after a restart of this node, when a primary at another place answers. */
   handleRestart(): void {
     this.#seen.handleRestart()
+    if (this.#deps.local() === null) this.positions.handleSeen()
   }
 
   /** Adds what a client may have read before this node restarted to its record. */

@@ -181,4 +181,11 @@ describe.skipIf(postgresBin === null)("at a lagging replica's node", () => {
       for (const sql of texts)
         expect((await shown(await node().query(sql, { database, route }))).n).toBe(++n)
   })
+
+  it('a query from there says so if the primary has stopped during a restart', async () => {
+    await nodes.pop()?.stop('a restart')
+    await nodes.shift()?.stop('the primary is lost')
+    await start('entry')
+    expect((await read('')).warnings).toEqual(['older-rows'])
+  })
 })
