@@ -21,6 +21,8 @@ const USED_MAX = 64
 const HOPELESS_LAG_MS = 2_000
 
 export interface FreshReadsDeps extends ReadPositionsDeps {
+  /** Whether this node has restarted, and has not seen a primary since. */
+  readonly hasRestarted?: () => boolean
   readonly copies: {
     readonly isReplicated: boolean
     readonly listed: ReadonlyArray<{ readonly address: string }>
@@ -40,6 +42,7 @@ export class FreshReads {
   readonly #used = new Set<string>()
   /** Those of them that have given no position since the primary went down. */
   readonly #silent = new Set<string>()
+  #hasCompared = false
 
   constructor(deps: FreshReadsDeps) {
     this.#deps = deps
@@ -143,7 +146,7 @@ export class FreshReads {
   hasLostSightAt(peerId: string): boolean {
     const isOtherSilent = this.#silent.size > Number(this.#silent.has(peerId))
     const isUnknown = this.positions.hasUncovered || isOtherSilent || this.#ofReplicas.isOverdue
-    return isUnknown && !this.#deps.isPrimaryUp()
+    return (isUnknown || this.#deps.hasRestarted?.() === true) && !this.#deps.isPrimaryUp()
   }
 
   /** Returns the record of a connection. All queries without one share a record. */
@@ -153,16 +156,31 @@ export class FreshReads {
     return record
   }
 
+  /** Call it once after a restart of this node, when a primary at another place answers. */
+  handleRestart(): void {
+    this.#seen.handleRestart()
+    if (this.#deps.local() === null) this.positions.handleSeen()
+  }
+
+  /** Adds what a client may have read before this node restarted to its record. */
+  inherit(client: ClientRecord): void {
+    this.#seen.inherit(client)
+  }
+
   /** Call it when a copy has answered a read of a client, before the client hears of it. */
   handleRead(client: ClientRecord, peerId: string): void {
-    const { self, copies } = this.#deps
+    const { self, copies, local } = this.#deps
+    // At a node without a copy, only reads whose hints rule the primary out are compared.
+    this.#seen.asksAhead = this.#hasCompared || local() !== null
     // A read that leaves this node must have the local copy's state in any case.
     if (peerId !== self.peerId && copies.copyAt(peerId)?.hasPositions === true)
       this.#seen.handleRead(client, peerId)
   }
 
   /** Whether a copy may lack what a client has read at others. Null if it surely does not. */
-  lacksSeen(client: ClientRecord, peerId: string): Promise<boolean> | null {
+  lacksSeen(client: ClientRecord, peerId: string, level: ReadLevel): Promise<boolean> | null {
+    if (level === 'strong' || (level === 'latest' && this.#deps.isPrimaryUp())) return null
+    if (level !== 'latest') this.#hasCompared = true
     if (this.#seen.isKnownAt(client, peerId)) return null
     if (this.#deps.copies.copyAt(peerId)?.isPrimary === true) return null
     return this.#seen.isMissingAt(client, peerId)
