@@ -86,6 +86,11 @@ export class SeenStates {
   async #reaches(peerId: string, state: SeenState): Promise<boolean> {
     if (state.reachedBy.has(peerId)) return true
     const position = await this.#positionOf(state)
+    // Some servers have no positions, and would be doubted for ever after a restart.
+    if (position === null && state.peerId === ANY_COPY) {
+      state.reachedBy.add(peerId)
+      return true
+    }
     if (position === null) {
       if (state.isAskedAgain !== true) background(this.#askAgain(state))
       return false
