@@ -188,3 +188,11 @@ it('a write from the node without a copy does not wait for a hung follower', asy
   }
   expect(await takeRows()).toBe('1')
 })
+
+it('a write at a follower finds a table that another node has just created', async () => {
+  for (let round = 0; round < 10; round++) {
+    await ask('primary', simple(`CREATE TABLE new_${round} (id int)`))
+    const lines = await ask('follower', simple(`INSERT INTO new_${round} VALUES (1)`))
+    expect(lines).toContain('CommandComplete INSERT 0 1')
+  }
+})

@@ -224,18 +224,20 @@ export class MeshWork {
 
   #asking(hinted: string, signal: AbortSignal): (isChange: boolean) => RunQuery {
     return (isChange) => (question, parameters) => {
-      const access = isChange && this.#transaction === null ? ({ access: 'write' } as const) : {}
       const hints = {
         ...this.#lockHints,
         ...this.#settings.hintsOf(hinted),
         ...decodeHints(findHintComments(hinted).texts.join()),
       }
-      return this.#dispatch(
-        { ...this.#requests.create(question, parameters), ...access },
-        hints,
-        {},
-        signal,
-      )
+      const request = this.#requests.create(question, parameters)
+      if (!isChange || this.#transaction !== null) return this.#dispatch(request, hints, {}, signal)
+      const ask = (route: Partial<RouteHints>): Promise<QueryResponse> =>
+        this.#dispatch({ ...request, access: 'write' }, route, {}, signal)
+      return ask(hints).catch((error: unknown) => {
+        // A follower answers such questions itself, and may lack a table that the write would find.
+        if (!(error instanceof MeshError) || error.details['kind'] !== 'Catalog') throw error
+        return ask({ ...hints, consistency: 'strong' })
+      })
     }
   }
 
