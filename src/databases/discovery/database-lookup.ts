@@ -17,6 +17,7 @@ const READY_POLL_MS = 10
 const PEERS_ASKED_MAX = 16
 
 export interface DatabaseLookupDeps {
+  readonly hasServerRoles?: boolean
   readonly databases: Pick<Databases, 'get'>
   /** Asks this node's server; null if the node has no entry `*`. */
   readonly findHere: ((name: string) => Promise<Finding>) | null
@@ -41,6 +42,11 @@ export class DatabaseLookup {
 
   constructor(deps: DatabaseLookupDeps) {
     this.#deps = deps
+  }
+
+  /** Whether this node has an entry `*` with `roles=server`. */
+  get hasServerRoles(): boolean {
+    return this.#deps.hasServerRoles === true
   }
 
   /** Whether an entry `*` decides if the database exists. */

@@ -72,8 +72,10 @@ export function openDiscovery(deps: DiscoveryDeps): Discovery {
         ? { ...(await findHere(body)) }
         : { state: 'missing' },
     )
+  const hasServerRoles = target?.roles === 'server'
   return {
     lookup: new DatabaseLookup({
+      hasServerRoles,
       databases,
       findHere: entry === undefined ? null : findHere,
       isUnjoined: () => membership.hasSeeds() && !members.hasHeardOfMembers,
@@ -97,7 +99,6 @@ export function openDiscovery(deps: DiscoveryDeps): Discovery {
         announce(system)
         databases.handleListed(system)
       }
-      const hasServerRoles = target.roles === 'server'
       const own: ServerDatabases = new ServerDatabases({
         entry,
         hasServerRoles,

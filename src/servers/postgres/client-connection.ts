@@ -49,8 +49,9 @@ const STOPPING: ReportFields = {
   M: 'terminating connection because the node stops',
   H: 'Connect again, or to another node.',
 }
+const CANNOT_CONNECT_NOW = '57P03'
 export const SHUTTING_DOWN = {
-  C: '57P03',
+  C: CANNOT_CONNECT_NOW,
   M: 'the node is shutting down',
   H: 'Connect to another node.',
 } as const
@@ -368,11 +369,14 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     const machine = this.#suspendLogin()
     const { signal } = this.#loginWaits as AbortController
     const absent = await this.#deps.services.find(database, signal)
-    if (this.#isEnding) return
     this.#absence = absent && reportOfAbsence(database, absent.absence)
+    const unserved = this.#absence ?? (await this.#deps.services.checkServed(database, signal))
+    if (this.#isEnding) return
     this.#resumeLogin(machine)
-    // No server can check a role without its database.
-    const refusal = absent?.hasServerRoles === true ? this.#absence : null
+    // No server can check a role without its database. While the nodes of a database are away,
+    // nobody knows whether it has roles, and a right password would count as a wrong one.
+    const isAway = unserved?.['C'] === CANNOT_CONNECT_NOW
+    const refusal = isAway || absent?.hasServerRoles === true ? unserved : null
     const effects = refusal === null ? machine.handleFound() : machine.handleRefused(refusal)
     this.#performAll(effects)
   }
@@ -465,7 +469,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
 
   #refuse(reason: CloseReason, fields: ReportFields): void {
     if (this.#isEnding) return
-    if (fields['C'] === SHUTTING_DOWN.C) this.#acceptance = null
+    if (fields['C'] === CANNOT_CONNECT_NOW) this.#acceptance = null
     this.#deps.handleEnd(reason, fields['M'] ?? '')
     this.end(new ServerMessages().error({ ...FATAL, ...fields, ...FATAL }).take())
   }

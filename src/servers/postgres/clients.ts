@@ -6,6 +6,7 @@ import { isLoopback, sourceOf } from '../listening/client-address.ts'
 import { Guesses } from '../listening/guesses.ts'
 import type { TlsFiles } from '../listening/tls-files.ts'
 import { WarningDigest } from '../listening/warning-digest.ts'
+import { hasNoNode } from './login/database-check.ts'
 import { ClientConnection, SHUTTING_DOWN, type ConnectionDeps } from './client-connection.ts'
 import type { CloseReason, ConnectionMetrics } from './connection-metrics.ts'
 import { EngineSession } from './stand-in/engine-session/engine-session.ts'
@@ -182,10 +183,10 @@ export class Clients {
       offersTls,
       needsTls: !isLocal,
       verifierOf: isLocal && users.isEmpty ? null : (user) => users.verifierOf(user),
-      // While a paused database has no node, nobody knows how its clients log in.
+      // While a database has no node, nobody knows how its clients log in.
       mustFind: (database) =>
         inspection.postgresClients.lookup.covers(database) ||
-        (inspection.pauses.has(database) && !inspection.postgresServers.serves(database)),
+        hasNoNode(inspection.postgresServers.ownerOf(database)),
       roleLoginAt: (database) => {
         if (!inspection.postgresServers.hasServerRoles(database)) return null
         // A server that asks for no password trusts the node. That extends only to the clients

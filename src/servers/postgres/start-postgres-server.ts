@@ -89,7 +89,7 @@ function checkUsers(inspection: PostgresInspection, { isEmpty }: PostgresUsers):
   const isAlone = seeds.length === 0 && join === null
   if (!isEmpty || !isAlone || typeof postgres.listen !== 'object') return
   const { host } = postgres.listen
-  if (isLoopback(host)) return
+  if (isLoopback(host) || inspection.postgresClients.lookup.hasServerRoles) return
   if (databases.some(({ name }) => inspection.postgresServers.hasServerRoles(name))) return
   throw new MeshError(
     'ERR_POSTGRES_UNPROTECTED',

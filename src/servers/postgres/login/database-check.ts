@@ -36,7 +36,7 @@ export async function checkServed(
 ): Promise<ReportFields | null> {
   const untilMs = clock.nowMs() + RETURN_MS
   let database = databases.get(name)
-  while (database.local === null && database.remoteEngineKinds().size === 0) {
+  while (hasNoNode(database)) {
     if (database.isReturning(false) && clock.nowMs() < untilMs && !signal.aborted) {
       await pause(clock, POLL_MS, signal)
       database = databases.get(name)
@@ -51,6 +51,10 @@ export async function checkServed(
     return reportOfAbsence(name, 'missing')
   }
   return null
+}
+
+export function hasNoNode(database: Pick<Database, 'local' | 'remoteEngineKinds'>): boolean {
+  return database.local === null && database.remoteEngineKinds().size === 0
 }
 
 export function reportOfAbsence(name: string, absence: Absence): ReportFields {

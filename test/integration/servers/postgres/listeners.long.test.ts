@@ -1,7 +1,7 @@
 /** Nodes that share a port, and the Unix socket. */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, readdir, stat } from 'node:fs/promises'
+import { mkdir, readdir, stat, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -10,6 +10,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vit
 import { freePort } from '../../../support/processes/free-port.ts'
 import { type NodeProcess, TestMesh, until } from '../../../support/processes/nodes.ts'
 import { postgresBin } from '../../../support/processes/postgres.ts'
+import { CERTIFICATE, CERTIFICATE_KEY } from '../loopback-certificate.ts'
 
 describe('the listeners for PostgreSQL clients', () => {
   let mesh: TestMesh
@@ -80,6 +81,25 @@ describe('the listeners for PostgreSQL clients', () => {
     expect(Number((await psql()).stdout)).toBe(ports[1])
     await client.query('COMMIT')
     expect((await old.exited).code).toBe(0)
+  })
+
+  it('need no users beyond loopback if the server checks the roles of `*`', async () => {
+    const [cert, key] = [join(folder, 'cert'), join(folder, 'key')]
+    await writeFile(cert, CERTIFICATE)
+    await writeFile(key, CERTIFICATE_KEY, { mode: 0o600 })
+    const node = await mesh.start('one', {
+      databaseArgs: ['--db', `*=postgres://mesh@/postgres?host=${folder}&roles=server`],
+      args: [
+        '--postgres-listen',
+        '0.0.0.0:0',
+        '--postgres-tls-cert',
+        cert,
+        '--postgres-tls-key',
+        key,
+      ],
+    })
+    await node.ready()
+    await expect.poll(async () => (await node.status()).postgres).toContain('0.0.0.0:')
   })
 
   it('can be only a socket, which a crash does not block', async () => {

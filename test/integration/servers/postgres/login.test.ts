@@ -40,7 +40,11 @@ beforeEach(async () => {
     postgresServers: {
       serves: () => false,
       hasServerRoles: () => false,
-      ownerOf: () => ({ isReplicated: false }),
+      ownerOf: (name: string) => ({
+        isReplicated: false,
+        local: name === 'away' ? null : {},
+        remoteEngineKinds: () => new Set(),
+      }),
     },
     postgresClients: {
       cancels: new CancelRequests({
@@ -50,7 +54,9 @@ beforeEach(async () => {
         clock: node.inspection.clock,
       }),
       roles: { warningFor: () => Promise.resolve(null), ignored: [] },
-      checkServed: () => Promise.resolve(null),
+      find: () => Promise.resolve(null),
+      checkServed: (name: string) =>
+        Promise.resolve(name === 'away' ? { C: '57P03', M: 'not available' } : null),
       lookup: { covers: () => false },
     },
     listedClients: new Set(),
@@ -192,4 +198,9 @@ describe('a node that stops', () => {
     expect(await busyEnd).toMatchObject([{ code: '57P01' }])
     await drained
   })
+})
+
+it('blames no password while the nodes of a database are away', async () => {
+  const client = create({ database: 'away', user: 'role_of_the_server' })
+  await expect(client.connect()).rejects.toMatchObject({ code: '57P03' })
 })
