@@ -18,5 +18,7 @@ export function varyingTest(definitions: readonly Definition[]): (sql: string) =
   const varying = new Set(definitions.filter(({ varies }) => varies).map(({ name }) => name))
   // The loop also visits the names that it adds.
   for (const used of varying) for (const { name } of users.get(used) ?? []) varying.add(name)
-  return (sql) => varying.has('') || namesIn(sql).some((name) => varying.has(name))
+  // DuckDB also takes a string for a name.
+  const namesOf = (sql: string): string[] => [...namesIn(sql), ...sql.toLowerCase().split("'")]
+  return (sql) => varying.has('') || namesOf(sql).some((name) => varying.has(name))
 }

@@ -112,8 +112,6 @@ class Write {
       fail: (error) => (isDelivered ? fail(error) : Promise.resolve(error as Error)),
     })
     const isDone = isDoneByFirstRow(inspection.facts)
-    // A caller that leaves a larger result unread would not hear of a failed commit.
-    if (isDone) run.addCommand('SET CONSTRAINTS ALL IMMEDIATE')
     const batches = isDone ? await readAhead(result.batches, HELD_BYTES_MAX) : result.batches
     isDelivered = true
     this.#isDone = isDone

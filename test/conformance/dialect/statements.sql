@@ -184,7 +184,8 @@ SELECT to_json(blanks), to_json(q) FROM blanks FULL JOIN (SELECT NULL::int AS n)
 SELECT count(q), count(b) FROM blanks b RIGHT JOIN pairs ON b.n = a LEFT JOIN LATERAL (SELECT nullif(a, a)) q ON true
 SELECT upper('éa' COLLATE "C"), lower('ÉA' || word COLLATE "POSIX"), upper(word), word COLLATE "C" ILIKE 'É%' FROM blanks
 SELECT upper(w), upper(w COLLATE "default"), upper(coalesce(NULL, w)) FROM (SELECT trim(word COLLATE "C") AS w FROM blanks) q
-SELECT w, w ~* 'Σ', w ~* 'ς', w ~* '[Α-Ω-]', w ~* '[^r-t]', w ~* '\u03a3|k', w ~* '[[:upper:]]' FROM unnest('{ς,σ,Σ,ſ,S,K,-}'::text[]) w
+SELECT 'a' ~* '[\.-Z]', 'a' ~* '[\t-B]'
+SELECT upper(w || ('é' COLLATE "default")) FROM (SELECT word COLLATE "C" AS w FROM blanks) q
 SELECT t::timestamp, t::timestamptz, t::time FROM unnest('{2020-01-01 10:00:00.1234567,2020-12-31 23:59:59.9999999,2020-01-01 10:00:00.0000025,2020-01-01 10:00:00.5}'::text[]) t
 SELECT n, width_bucket(n, 0, 3000000000000000000, 3), width_bucket(-n, 0, -3000000000000000000, 3) FROM (VALUES (999999999999999999.9), (1000000000000000000)) v (n)
 SELECT i, c, width_bucket(i / 100::float8, 0.1, 0.7, c), width_bucket(i / 100::float8, 0.9, 0, c) FROM generate_series(0, 90) i, generate_series(1, 12) c
@@ -212,3 +213,4 @@ INSERT INTO twice (c) VALUES (1), (2)
 SELECT count(*) FROM (SELECT nextval('shared') AS n) q
 CREATE VIEW locking AS SELECT n FROM blanks FOR UPDATE
 SELECT initcap(word COLLATE "C") FROM blanks
+SELECT (SELECT date '2024-01-31' + p.i) FROM (VALUES (interval '1 month'), ('30 days')) p (i)

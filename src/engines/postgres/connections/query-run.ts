@@ -104,14 +104,6 @@ export class QueryRun implements RowReceiver {
     this.#portal = writer.parse('', sql, types).bind('', values).describePortal('')
   }
 
-  /** Sends a command without rows along with the next portion, if there is one. */
-  addCommand(sql: string): void {
-    const name = 'reedbase_own'
-    // After an error the server skips the last Close, so the name may still be taken.
-    this.#portal?.closeStatement(name).parse(name, sql, []).bind(name, [], name)
-    this.#portal?.execute(name).closeStatement(name)
-  }
-
   /** Runs a statement without rows. Outside a transaction block, the server commits it at once. */
   async runWhole(statement: BoundStatement): Promise<void> {
     this.open({ ...statement, types: [] })

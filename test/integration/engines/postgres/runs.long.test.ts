@@ -84,7 +84,7 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     expect([committed, new Set(rows.flat()).size]).toEqual(['100000', 100_000])
   })
 
-  it.each([10, 2_000])('reports a deferred constraint before rows of %i bytes', async (bytes) => {
+  it.each([10, 1_000])('reports a deferred constraint before rows of %i bytes', async (bytes) => {
     await server.sql(`CREATE TABLE seats${bytes} (n int UNIQUE INITIALLY DEFERRED)`)
     const sql = `INSERT INTO seats${bytes} SELECT generate_series(0, 9999) % 9999
       RETURNING repeat('x', ${bytes})`

@@ -9,6 +9,7 @@ import { fill, nameSql } from './sql-text.ts'
 import { apartFromTwins } from './twin-intervals.ts'
 import {
   arrayOf,
+  commonAsciiCase,
   castAs,
   computable,
   isArray,
@@ -63,15 +64,15 @@ export function apply(
     signature === null
       ? { args: given.map((each) => settle(each, context)), result: { name: 'foreign' } }
       : instantiate(signature, given, context)
-  const hasAsciiCase = given.some(({ type }) => type.hasAsciiCase)
-  if (hasAsciiCase && FINDS_LETTERS.test(name))
+  const hasAsciiCase = commonAsciiCase(given.map(({ type }) => type))
+  if (hasAsciiCase === true && FINDS_LETTERS.test(name))
     context.mayDiffer(`${name} also finds letters beyond ASCII under the collation "C" in DuckDB`)
   const operands = /^[-+*/]$/.test(name)
     ? args.map((each) => apartFromTwins(each, result, context))
     : args
   const call: Call = {
     name,
-    hasAsciiCase,
+    hasAsciiCase: hasAsciiCase === true,
     args: operands as unknown as Call['args'],
     result,
     context,
@@ -83,7 +84,7 @@ export function apply(
   if (value === null)
     return unchecked(signature?.isSet ? { ...call, result: { name: 'foreign' } } : call)
   const isText = itemOf(value.type).name === 'text'
-  const type = { ...value.type, size: undefined, hasAsciiCase: hasAsciiCase && isText }
+  const type = { ...value.type, size: undefined, hasAsciiCase: isText ? hasAsciiCase : undefined }
   return { ...value, type, isSet: signature?.isSet === true }
 }
 

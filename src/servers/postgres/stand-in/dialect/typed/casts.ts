@@ -8,6 +8,7 @@ import { eachItem, fromText, textOf } from './text-forms.ts'
 import {
   arrayOf,
   castAs,
+  commonAsciiCase,
   computable,
   convertsImplicitly,
   engineTypeOf,
@@ -240,7 +241,7 @@ export function unify(values: readonly Value[], context: Context): Value[] {
     return converted.map(({ sql }) => castAs(sql, isFar ? { name: finest.name } : finest))
   }
   const hasOtherText = types.some((type) => type.hasOtherText)
-  const hasAsciiCase = types.some((type) => type.hasAsciiCase)
+  const hasAsciiCase = commonAsciiCase(types)
   if (itemOf(common).name !== 'numeric')
     return converted.map((value) => ({
       ...value,

@@ -89,11 +89,22 @@ export function columnOf(fields: Fields, from: Scope): Field {
   const table = path.length > 1 ? findSource(path.slice(0, -1), from) : undefined
   const column = path.length > 1 ? findColumn(table?.columns ?? [], name) : unqualified(name, from)
   if (column !== undefined && from.context.isChange === true) checkSpelling(name, column)
+  if (column?.type.name === 'interval' && isOfOuterQuery(column, from))
+    from.context.mayDiffer(
+      "in a subquery, DuckDB can take an outer row's interval of 1 month for another's 30 days",
+      'Compute with the interval outside the subquery, or use a join.',
+    )
   if (column !== undefined) return column
   const whole = name === '*' ? table : findSource(path, from)
   if (whole !== undefined) return wholeRow(whole, from)
   if (SYSTEM_COLUMN.test(name)) throw unsupported(`the system column ${name}`, 'Use a key instead.')
   throw new NotPostgres(name)
+}
+
+function isOfOuterQuery(column: Field, from: Scope): boolean {
+  for (let scope: Scope | null = from; scope !== null; scope = scope.outer)
+    if (scope.sources.some(({ columns }) => columns.includes(column))) return scope !== from
+  return false
 }
 
 function unqualified(name: string, from: Scope): Field | undefined {

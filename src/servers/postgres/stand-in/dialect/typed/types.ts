@@ -24,7 +24,7 @@ export interface SqlType {
   readonly size?: number | undefined
   /** The length of a `varchar(n)` or `char(n)` column, which its check enforces. */
   readonly checkedLength?: number | undefined
-  /** Whether a text has the collation "C", in which only ASCII has letters. */
+  /** Whether COLLATE has named "C", in which only ASCII has letters. Absent without COLLATE. */
   readonly hasAsciiCase?: boolean | undefined
 }
 
@@ -199,3 +199,9 @@ export function typeOfColumn(engine: string, declared?: DeclaredType): SqlType {
 }
 
 export const UNBOUNDED: SqlType = typeOfColumn(UNBOUNDED_NUMERIC)
+
+/** Combines the collations of operands. If they disagree, all letters count. */
+export function commonAsciiCase(types: readonly SqlType[]): boolean | undefined {
+  const stated = types.flatMap(({ hasAsciiCase }) => hasAsciiCase ?? [])
+  return stated.length === 0 ? undefined : stated.every(Boolean)
+}

@@ -53,45 +53,6 @@ function translated(token: string): string | null {
   return items.includes(null) ? null : `[${items.join('')}]`
 }
 
-/** No character after this one has another case. */
-const LAST_CASED = 0x1e943
-
-/** Returns the other cases of a range of characters, each of which may be written as `\uXXXX`. */
-function otherCases(...ends: [string, string]): string {
-  const [first = 0, last = 0] = ends.map((end) =>
-    /^\\u./.test(end) ? Number.parseInt(end.slice(2), 16) : end.codePointAt(0),
-  )
-  let found = ''
-  for (let code = first; code <= Math.min(last, LAST_CASED); code++) {
-    const letter = String.fromCodePoint(code)
-    for (const [other = '', more] of [letter.toLowerCase(), letter.toUpperCase()]) {
-      const at = other.codePointAt(0) ?? 0
-      if (more === undefined && (at < first || at > last)) found += other
-    }
-  }
-  return found
-}
-
-/** Adds each letter's lower and upper case to a token. RE2's own flag would also take ς for Σ. */
-function inBothCases(token: string): string {
-  if (!token.startsWith('[')) {
-    const others = otherCases(token, token)
-    return others === '' ? token : `[${token}${others}]`
-  }
-  if (token === '[') return token
-  const items =
-    token
-      .slice(1, -1)
-      .replaceAll(/\[:(?:upp|low)er:\]/g, '[:alpha:]')
-      .match(CLASS_ITEM) ?? []
-  const others = items.map((item, at) => {
-    const isRange = items[at + 1] === '-' && (at > 0 || item !== '^')
-    return otherCases(item, isRange ? (items[at + 2] ?? item) : item)
-  })
-  // A hyphen at the end must stay there.
-  return `[${items.toSpliced(items.at(-1) === '-' ? -1 : items.length, 0, ...others).join('')}]`
-}
-
 /** Whether no two branches, and no two counts of a group, can match at one place. */
 function isUnambiguous(tokens: readonly string[]): boolean {
   const repeatsGroup = tokens.some(
@@ -112,10 +73,10 @@ function isUnambiguous(tokens: readonly string[]): boolean {
 export function regexOf(pattern: string, ignoresCase: boolean): Regex | null {
   if (pattern.startsWith('(?i)')) return regexOf(pattern.slice(4), true)
   const tokens: readonly string[] = pattern.match(TOKEN) ?? []
-  const parts = (ignoresCase ? tokens.map(inBothCases) : tokens).map(translated)
+  const parts = tokens.map(translated)
   if (parts.includes(null) || pattern.startsWith('***')) return null
   return {
-    source: `(?s)${parts.join('')}`,
+    source: `(?s${ignoresCase ? 'i' : ''})${parts.join('')}`,
     groups: tokens.filter((token) => token === '(').length,
     hasSameExtent: isUnambiguous(tokens),
   }
