@@ -7,6 +7,8 @@ import { client } from './postgres-messages.ts'
 export interface WireAnswer {
   /** The values of all rows, or the data of COPY TO. Nulls are left out. */
   readonly values: Buffer[]
+  /** The types of the columns in all RowDescription messages. */
+  typeIds?: number[]
   /** The SQLSTATE and the message. */
   error?: string
 }
@@ -14,6 +16,12 @@ export interface WireAnswer {
 export function rowValues(body: Buffer): Buffer[] {
   const row = new MessageBody(body)
   return row.list(() => row.value()).filter((value) => value !== null)
+}
+
+function columnTypeIds(body: Buffer): number[] {
+  // Each name is followed by 18 bytes, in which the type comes after the table and the column.
+  const columns = body.toString('latin1', 2).matchAll(/[^\0]*\0.{6}(.{4}).{8}/gs)
+  return [...columns].map(([, id = '']) => Buffer.from(id, 'latin1').readInt32BE())
 }
 
 export class WireSession {
@@ -46,6 +54,7 @@ export class WireSession {
     for (;;) {
       const { type, body } = await this.#next()
       if (type === 'Z') return answer
+      if (type === 'T') answer.typeIds = [...(answer.typeIds ?? []), ...columnTypeIds(body)]
       if (type === 'D') answer.values.push(...rowValues(body))
       if (type === 'd') answer.values.push(body)
       if (type === 'E') answer.error = /\0C(.{5})\0M([^\0]*)/.exec(String(body))!.slice(1).join(' ')

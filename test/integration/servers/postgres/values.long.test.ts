@@ -131,14 +131,12 @@ describe.skipIf(postgresBin === null)('values beside a PostgreSQL server', () =>
   describe.each(CASES)('$type in $zone', ({ type, zone, forms }) => {
     const { read } = forms
     const named = typeOfId(typeNamed(type).id)
-    // The port sends jsonb as json, whose binary form has no version byte.
-    const hasSameBytes = !type.endsWith('jsonb')
     beforeAll(() => onBoth(`SET TIME ZONE '${zone}'`))
 
     it('arrives as a text or binary parameter', async () => {
       await expectSame(echo(type, read), 'text')
       const { values } = await postgres.send(echo(type, read, TEXT, BINARY))
-      await expectSame(echo(type, values, BINARY, hasSameBytes ? BINARY : TEXT), 'binary')
+      await expectSame(echo(type, values, BINARY, BINARY), 'binary')
       await expectErrors(forms, (text) => echo(type, [text]))
     })
 
@@ -163,7 +161,7 @@ describe.skipIf(postgresBin === null)('values beside a PostgreSQL server', () =>
         const binary = `COPY ${table} TO STDOUT (FORMAT binary)`
         const tuples = Buffer.concat((await postgres.ask(binary)).values)
         const own = Buffer.concat((await port.ask(binary)).values)
-        if (hasSameBytes) expect.soft(own.toString('hex')).toBe(tuples.toString('hex'))
+        expect.soft(own.toString('hex')).toBe(tuples.toString('hex'))
         await expectSame(copy(table, 'text', Buffer.concat(lines)), 'from text')
         await expectSame(copy(table, 'binary', tuples), 'from binary')
         await expectSame(client.query(`COPY ${table} TO STDOUT CSV`), 'to csv')
@@ -178,6 +176,42 @@ describe.skipIf(postgresBin === null)('values beside a PostgreSQL server', () =>
     await expectSame(copy(`public.${table}`, 'csv', csv(forms.read)), 'from csv')
     await expectSame(client.query(`COPY ${table} TO STDOUT`), 'to text')
     await expectErrors(forms, (text) => copy(table, 'csv', csv([text])))
+  })
+
+  it('tells jsonb from json in the types and bytes of results', async () => {
+    await onBoth('CREATE TABLE docs (id serial, b jsonb, j json, list jsonb[])')
+    const expectSameAnswer = async (...messages: Buffer[]): Promise<void> => {
+      const expected = await postgres.send(...messages)
+      expect(expected.error).toBeUndefined()
+      expect.soft(await port.send(...messages), String(messages[0])).toEqual(expected)
+    }
+    for (const [sql = '', ...values] of [
+      [`INSERT INTO docs (b, j, list) VALUES ('{"a": ["é"]}', '1', '{2,NULL}') RETURNING b, j`],
+      ['SELECT *, b::json, j::jsonb, NULL::jsonb, list[1], ARRAY[b] FROM docs'],
+      ["SELECT b -> 'a', b ->> 'a', to_jsonb(id), to_json(b), unnest(list) FROM docs"],
+      ['SELECT jsonb_agg(id), json_agg(id), array_agg(b) FROM docs'],
+      ["WITH w AS (SELECT b FROM docs) SELECT b FROM w UNION ALL SELECT '1'"],
+      ['SELECT b -> $1::text, jsonb_extract_path(b, $1), coalesce($2, b) FROM docs', 'a', '1'],
+      ['SELECT $1::jsonb, $2::jsonb[], coalesce($3, list) FROM docs', '1', '{1}', '{2}'],
+      ['UPDATE docs SET b = $1 RETURNING *', '[1]'],
+    ]) {
+      if (values.length === 0) await expectSameAnswer(client.query(sql))
+      await expectSameAnswer(
+        client.parse(sql),
+        client.describeStatement(),
+        client.bind({ values, resultFormats: [BINARY] }),
+        client.describePortal(),
+        client.execute(),
+        client.sync(),
+      )
+    }
+    for (const sql of [
+      'BEGIN; DECLARE c BINARY CURSOR FOR SELECT * FROM docs; FETCH c; FETCH c; COMMIT',
+      'BEGIN; COPY docs (list, j, b) TO STDOUT (FORMAT binary); COMMIT',
+      'COPY (SELECT j, b -> 0 FROM docs) TO STDOUT (FORMAT binary)',
+      'DELETE FROM docs RETURNING j, b',
+    ])
+      await expectSameAnswer(client.query(sql))
   })
 
   it('keeps 25 digits and 12 decimal places in a numeric without a precision', async () => {

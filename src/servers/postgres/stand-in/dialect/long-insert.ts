@@ -24,10 +24,12 @@ export async function planLongInsert(
   const warnings = new Map<string, Difference>()
   if (/\bconflict\b/i.test(given.tail)) warnings.set(DISTANT_ROWS.message, DISTANT_ROWS)
   let first: ReturnType<typeof splitRows> = null
+  let areJsonb: readonly boolean[] | undefined
   for (const piece of given.pieces) {
     const planned = await plan(`${given.head}${piece} ${given.tail}`)
     const written = planned.typed?.typeIds.length === 0 ? splitRows(planned.sql) : null
     first ??= written
+    areJsonb ??= planned.typed?.areJsonb
     if (written === null || written.head !== first?.head || written.tail !== first.tail) return null
     rows.push(...written.pieces)
     for (const each of planned.warnings ?? []) warnings.set(each.message, each)
@@ -36,7 +38,7 @@ export async function planLongInsert(
     kind: 'mesh',
     sql: `${first?.head}${rows.join(',')} ${first?.tail}`,
     originOf: () => 0,
-    typed: { values: [], typeIds: [] },
+    typed: { values: [], typeIds: [], areJsonb },
     warnings: [...warnings.values()],
   }
 }

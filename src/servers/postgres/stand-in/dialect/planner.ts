@@ -327,7 +327,7 @@ export class Planner {
       facts,
       request,
     )
-    const { warnings, values, typeIds, quotients } = translation
+    const { warnings, values, typeIds, quotients, areJsonb } = translation
     if (translation.sql === null) {
       const plan = await respell()
       return { ...plan, sql: plan.sql + marks, warnings }
@@ -340,7 +340,7 @@ export class Planner {
       sql: written,
       originOf,
       warnings,
-      typed: { values, typeIds, quotients },
+      typed: { values, typeIds, quotients, areJsonb },
       draws,
     }
   }

@@ -17,6 +17,8 @@ import { DATE_INFINITY, TIMESTAMP_INFINITY } from '../../../../query-protocol/re
 /** PostgreSQL counts days and microseconds from 2000-01-01. */
 export const DAYS_TO_2000 = 10_957
 export const MICROS_TO_2000 = DAYS_TO_2000 * 86_400_000_000
+/** The first byte of a jsonb. No JSON text begins with it. */
+export const JSONB_VERSION = 1
 
 export function binaryValue(
   field: ColumnField,
@@ -61,6 +63,7 @@ export function binaryValue(
       if (name in FROM_TEXT) break
       return (row) => {
         const offsets = column.offsets as Int32Array
+        if (name === 'jsonb') out.byte(JSONB_VERSION)
         out.copy(data, offsets[row] as number, offsets[row + 1] as number)
       }
     default:

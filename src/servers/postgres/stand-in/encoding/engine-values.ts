@@ -33,6 +33,7 @@ const ENGINE_TYPES: Readonly<Record<Exclude<TypeName, 'numeric'>, string>> = {
   name: 'VARCHAR',
   varchar: 'VARCHAR',
   json: 'JSON',
+  jsonb: 'JSON',
 }
 
 /** @throws SessionError 0A000 for a numeric that no type holds */

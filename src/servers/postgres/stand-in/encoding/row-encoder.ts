@@ -7,7 +7,7 @@ import { decodeColumns, decodeFields } from '../../../../query-protocol/results/
 import { ByteWriter } from '../../../../base/byte-writer.ts'
 import { createColumnWriter } from './column-writer.ts'
 import { TemporalWriter } from './temporal-writer.ts'
-import { typeOfField } from './types.ts'
+import { typeOfField, withJsonb } from './types.ts'
 import { ZoneOffsets } from '../../settings/zone-offsets.ts'
 import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
 
@@ -25,6 +25,8 @@ export interface RowOptions {
   readonly timeZone?: string
   /** The session's `IntervalStyle` setting. The default is `postgres`. */
   readonly intervalStyle?: string
+  /** Whether each column of the result is `jsonb` or an array of it. */
+  readonly areJsonb?: readonly boolean[] | undefined
 }
 
 /** Number of copies of a batch that are made on its way to the client's socket. */
@@ -43,10 +45,10 @@ export class RowEncoder {
   constructor(
     { format, header }: Pick<QueryResponse, 'format' | 'header'>,
     formats: readonly number[] = [],
-    { timeZone = 'UTC', intervalStyle }: RowOptions = {},
+    { timeZone = 'UTC', intervalStyle, areJsonb }: RowOptions = {},
   ) {
     this.#format = format
-    this.#fields = decodeFields(format, header)
+    this.#fields = withJsonb(decodeFields(format, header), areJsonb)
     this.#isBinary = (column) => (formats.length > 1 ? formats[column] : formats[0]) === 1
     this.#hasIsoIntervals = intervalStyle === 'iso_8601'
     this.#zone = ZoneOffsets.of(timeZone)

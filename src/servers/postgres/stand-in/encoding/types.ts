@@ -14,6 +14,7 @@ const TYPE_NAMES = [
   'name',
   'oid',
   'json',
+  'jsonb',
   'float4',
   'float8',
   'varchar',
@@ -50,8 +51,8 @@ export interface NamedType extends Pick<ValueType, 'name' | 'isArray'> {
 export const UNBOUNDED_NUMERIC = 'DECIMAL(37,12)'
 
 const names = new Map<number, NamedType>(
-  // Parameters of the type `name` are read as those of any unknown type.
-  TYPE_NAMES.filter((name) => name !== 'name').flatMap((name) => [
+  // Parameters of the type `name` are read as those of any unknown type, and `jsonb` as `json`.
+  TYPE_NAMES.filter((name) => name !== 'name' && name !== 'jsonb').flatMap((name) => [
     [valueType(name).typeId, { name, isArray: false }] as const,
     [valueType(name, true).typeId, { name, isArray: true }] as const,
   ]),
@@ -75,11 +76,24 @@ const TEXT_TYPES: Readonly<Record<string, TypeName>> = {
   UUID: 'uuid',
   INTERVAL: 'interval',
   JSON: 'json',
+  jsonb: 'jsonb',
   'TIME WITH TIME ZONE': 'timetz',
   BIT: 'varbit',
   // Only the catalogue for PostgreSQL clients has these types: see catalog/catalog-engine.ts.
   '"char"': 'char',
   name: 'name',
+}
+
+/** Marks the fields that are `jsonb` or arrays of it, because DuckDB has only one type of JSON. */
+export function withJsonb(
+  fields: readonly ColumnField[],
+  areJsonb: readonly boolean[] = [],
+): ColumnField[] {
+  const marked = (field: ColumnField): ColumnField =>
+    field.sqlType === 'JSON'
+      ? { ...field, sqlType: 'jsonb' }
+      : { ...field, children: field.children.map(marked) }
+  return fields.map((field, at) => (areJsonb[at] === true ? marked(field) : field))
 }
 
 export function typeOfField(field: ColumnField): ValueType {

@@ -62,7 +62,10 @@ export class Parameters {
     if (value === null || typeof value === 'string')
       return { sql: 'NULL', type: UNKNOWN, constant: value, parameter: number }
     if (value instanceof TypedValue) {
-      const placed = this.place(number, typeOfColumn(value.type), value)
+      // DuckDB's type of the value does not tell jsonb[] from json[].
+      const declared = this.typeOf(number)
+      const type = declared?.name === '_jsonb' ? declared : typeOfColumn(value.type)
+      const placed = this.place(number, type, value)
       return typeof value.value === 'object' ? placed : { ...placed, constant: String(value.value) }
     }
     return this.place(number, typeof value === 'boolean' ? BOOL : { name: 'bytea' }, value)

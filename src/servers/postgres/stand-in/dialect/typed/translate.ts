@@ -40,7 +40,11 @@ export interface Translation {
   readonly typeIds: readonly number[]
   readonly warnings: readonly Difference[]
   readonly quotients?: Context['quotients'] | undefined
+  /** Whether each column of the result is `jsonb` or an array of it. */
+  readonly areJsonb?: readonly boolean[] | undefined
 }
+
+type WrittenStatement = Pick<Translation, 'areJsonb'> & { readonly sql: string }
 
 const QUERY_KINDS = ['SelectStmt', ...CHANGE_KINDS]
 const KINDS = [...QUERY_KINDS, 'ViewStmt', 'CreateTableAsStmt', 'ExplainStmt']
@@ -142,15 +146,18 @@ function translateTyped(
   const isView = unwrap(statement)[0] === 'ViewStmt'
   const [scope, differences] = beginTranslation(environment, client, isView)
   const { parameters, mayDiffer, quotients } = scope.context
-  let written: Pick<Translation, 'sql' | 'values'> = { sql: null, values: client.values ?? [] }
+  let written: Pick<Translation, 'sql' | 'values' | 'areJsonb'> = {
+    sql: null,
+    values: client.values ?? [],
+  }
   try {
-    let sql = statementSql(statement, scope)
+    let draft = writeStatement(statement, scope)
     // FROM is written before the expressions that turn out to need a witness in it.
     if (scope.context.witnessed.size > 0) {
       quotients.length = 0
-      sql = statementSql(statement, scope)
+      draft = writeStatement(statement, scope)
     }
-    written = parameters.finish(sql)
+    written = { ...draft, ...parameters.finish(draft.sql) }
     if (written.sql?.includes('val(') === true) checkSequenceCalls(statement, scope.context)
   } catch (error) {
     if (error instanceof UnknownColumns)
@@ -166,13 +173,15 @@ function translateTyped(
   return { ...written, typeIds: parameters.typeIds, warnings, quotients }
 }
 
-function statementSql(statement: unknown, scope: Scope): string {
+function writeStatement(statement: unknown, scope: Scope): WrittenStatement {
   const [kind, fields] = unwrap(statement)
-  if (kind === 'ViewStmt') return viewSql(fields, scope)
-  if (kind === 'CreateTableAsStmt') return newTableSql(fields, scope)
+  if (kind === 'ViewStmt') return { sql: viewSql(fields, scope) }
+  if (kind === 'CreateTableAsStmt') return { sql: newTableSql(fields, scope) }
   if (kind === 'ExplainStmt')
-    return `EXPLAIN ${explainOptions(fields)}${statementSql(fields['query'], scope)}`
-  return sqlOf(withColumns(translateQuery(statement, scope), (each) => output(each, scope.context)))
+    return { sql: `EXPLAIN ${explainOptions(fields)}${writeStatement(fields['query'], scope).sql}` }
+  const query = withColumns(translateQuery(statement, scope), (each) => output(each, scope.context))
+  const areJsonb = query.columns.map(({ type }) => itemOf(type).name === 'jsonb')
+  return { sql: sqlOf(query), areJsonb }
 }
 
 /** DuckDB knows the options ANALYZE and FORMAT only. */

@@ -10,21 +10,20 @@ import type { QueryResponse } from '../../../../../query-protocol/types.ts'
 import { ServerMessages } from '../../../wire/server-messages.ts'
 import type { ColumnField } from '../../../../../query-protocol/results/column-field.ts'
 import { decodeColumns, decodeFields } from '../../../../../query-protocol/results/decoder.ts'
-import { type EncodedRows, RowEncoder } from '../row-encoder.ts'
+import { type EncodedRows, RowEncoder, type RowOptions } from '../row-encoder.ts'
 import { firstWord } from '../../../../../sql/statements.ts'
 import type { CopyFormat } from './copy-format.ts'
 import type { CopyStatement } from './copy-statement.ts'
 import { lineQuery } from './line-query.ts'
 import { LineWriter } from './line-writer.ts'
+import { tableRecord } from './table-record.ts'
 import { TupleWriter } from './tuple-writer.ts'
 
 export type RunQuery = (sql: string, parameters: readonly QueryValue[]) => Promise<QueryResponse>
 
-export interface CopySession {
+export interface CopySession extends RowOptions {
   /** The client's setting `TimeZone`. */
   readonly timeZone: string
-  /** The client's setting `IntervalStyle`. */
-  readonly intervalStyle?: string
   /** Whether the database speaks DuckDB's SQL. */
   readonly isDuckDb: boolean
 }
@@ -53,7 +52,7 @@ export async function openCopyOut(
 ): Promise<CopyOut> {
   const sql = source.kind === 'query' ? source.sql : tableQuery(source)
   if (format.kind !== 'binary' && session.isDuckDb && isSelect(sql)) {
-    const fields = await fieldsOf(sql, run)
+    const fields = await fieldsOf(`SELECT * FROM (${sql}\n)`, run)
     // As a subquery, the second of two columns `a` is called `a_1`.
     const mayBeRenamed = fields.some(({ name }) =>
       fields.some((other) => name.toLowerCase() === `${other.name.toLowerCase()}_1`),
@@ -65,8 +64,12 @@ export async function openCopyOut(
     }
   }
   const isBinary = format.kind === 'binary'
+  const areJsonb =
+    isBinary && source.kind === 'table'
+      ? await declaredJsonb(sql, source.path, run)
+      : session.areJsonb
   const response = await run(sql, [])
-  const encoder = new RowEncoder(response, [isBinary ? 1 : 0], session)
+  const encoder = new RowEncoder(response, [isBinary ? 1 : 0], { ...session, areJsonb })
   const names = encoder.columns.map(({ name }) => name)
   const writer = isBinary ? new TupleWriter(encoder) : nodeLines(encoder, names, format)
   return new CopyOut(names.length, isBinary, response, writer)
@@ -120,11 +123,25 @@ function isSelect(sql: string): boolean {
 
 /** Finds a query's columns with LIMIT 0, because older nodes cannot describe a query. */
 async function fieldsOf(sql: string, run: RunQuery): Promise<ColumnField[]> {
-  const { format, header, batches } = await run(`SELECT * FROM (${sql}\n) LIMIT 0`, [])
+  const { format, header, batches } = await run(`${sql} LIMIT 0`, [])
   const fields = decodeFields(format, header)
   // Read to the end, so that a transaction takes its next statement.
   await readToEnd(batches)
   return fields
+}
+
+/** Returns whether each column that `sql` selects from a table was declared as `jsonb`. */
+async function declaredJsonb(
+  sql: string,
+  path: readonly string[],
+  run: RunQuery,
+): Promise<boolean[]> {
+  const fields = await fieldsOf(sql, run)
+  if (!fields.some(({ sqlType }) => sqlType.startsWith('JSON'))) return []
+  const columns = (await tableRecord(path, run))?.columns ?? []
+  return fields.map((field) =>
+    columns.some(({ name, declared }) => name === field.name && declared?.name === 'jsonb'),
+  )
 }
 
 /** Passes on lines that the engine wrote, each with room for a message header before it. */

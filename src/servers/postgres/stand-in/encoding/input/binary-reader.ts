@@ -5,7 +5,7 @@ import {
   TIMESTAMP_INFINITY,
 } from '../../../../../query-protocol/results/calendar.ts'
 import { typeNamed } from '../../catalog/server-types.ts'
-import { DAYS_TO_2000, MICROS_TO_2000 } from '../binary-writer.ts'
+import { DAYS_TO_2000, JSONB_VERSION, MICROS_TO_2000 } from '../binary-writer.ts'
 import { SessionError } from '../../../session-error.ts'
 import { readNumeric } from '../numeric.ts'
 import { type NamedType, typeOfId } from '../types.ts'
@@ -15,9 +15,6 @@ import { emptyBits, otherLowerBound } from './input-errors.ts'
 import { intervalValue } from './interval-reader.ts'
 import { dateValue, timestampValue, timeValue } from './moment-values.ts'
 import { utf8Text } from '../../../wire/utf8.ts'
-
-/** The first byte of a jsonb. No JSON text begins with it. */
-const JSONB_VERSION = 1
 
 /** @throws SessionError; 22P03 for bytes that are not of the type */
 export function readBytesOf(type: NamedType, bytes: Buffer): PlainValue {
@@ -80,6 +77,7 @@ function readBinary({ name, secondDigits }: NamedType, bytes: Buffer): PlainValu
     case 'char':
       return bytes[0] === 0 ? '' : utf8Text(bytes)
     case 'json':
+    case 'jsonb':
       return utf8Text(bytes[0] === JSONB_VERSION ? bytes.subarray(1) : bytes)
   }
 }

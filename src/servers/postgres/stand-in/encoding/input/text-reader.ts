@@ -34,6 +34,7 @@ function readText({ name, secondDigits }: NamedType, text: string, zone: ZoneOff
     case 'name':
       return text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(NAME_BYTES_MAX)).read)
     case 'json':
+    case 'jsonb':
       return jsonText(text)
     case 'bool': {
       const found = BOOLEANS.find(([form]) => form.test(trimmed))

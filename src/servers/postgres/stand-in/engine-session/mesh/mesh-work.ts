@@ -26,7 +26,7 @@ import type { Catalog, CatalogSession, StatementPlan } from '../../catalog/types
 import { type CopyIn, openCopyIn } from '../../encoding/copy/copy-in.ts'
 import { openCopyOut, type RunQuery } from '../../encoding/copy/copy-out.ts'
 import type { CopyStatement } from '../../encoding/copy/copy-statement.ts'
-import { typeOfField } from '../../encoding/types.ts'
+import { typeOfField, withJsonb } from '../../encoding/types.ts'
 import type { SessionDeps } from '../../../session.ts'
 import type { SessionSettings } from '../../../settings/session-settings.ts'
 import type { Description, Opened, Work, WorkResults } from '../machine/work.ts'
@@ -258,7 +258,7 @@ export class MeshWork {
       await readToEnd(response.batches)
       return {
         parameters: plan.typed?.typeIds ?? parameters.map((field) => typeOfField(field).typeId),
-        columns: columnsOf(columns),
+        columns: columnsOf(withJsonb(columns, plan.typed?.areJsonb)),
       }
     })
   }
@@ -294,7 +294,7 @@ export class MeshWork {
       this.#runPlan(sql, sent, parameters, signal),
     )
 
-    const opened = new ResultCursor(response, this.#formats)
+    const opened = new ResultCursor(response, { ...this.#formats, areJsonb: plan.typed?.areJsonb })
     this.#cursors.add(cursor, opened)
     if (plan.afterwards !== undefined)
       await readToEnd((await this.#run(plan.afterwards, [])).batches)
@@ -336,7 +336,8 @@ export class MeshWork {
         : this.#runPlan(sql, { ...plan, sql }, [], this.#signal, { hinted })
     const source =
       plan === null ? statement.source : ({ kind: 'query', sql: plan.sql, offset: 0 } as const)
-    const opened = await openCopyOut({ ...statement, source }, run, { ...this.#formats, isDuckDb })
+    const session = { ...this.#formats, isDuckDb, areJsonb: plan?.typed?.areJsonb }
+    const opened = await openCopyOut({ ...statement, source }, run, session)
     this.#cursors.add(cursor, opened)
     const { columnCount, isBinary, warnings } = opened
     return {
