@@ -214,6 +214,22 @@ describe.skipIf(postgresBin === null)('values beside a PostgreSQL server', () =>
       await expectSameAnswer(client.query(sql))
   })
 
+  it('sends jsonb as described when a parameter leaves the statement to DuckDB', async () => {
+    const table = await newTable('jsonb')
+    const answer = await port.send(
+      client.parse(`INSERT INTO ${table} SELECT '7' WHERE date_part($1, now()) < 9 RETURNING v`),
+      client.describeStatement(),
+      client.bind({ values: ['weekday'], resultFormats: [BINARY] }),
+      client.execute(),
+      client.sync(),
+    )
+    expect(answer.error).toBeUndefined()
+    expect([answer.typeIds?.[0], answer.values[0]]).toEqual([
+      typeNamed('jsonb').id,
+      latin1('\x017'),
+    ])
+  })
+
   it('keeps 25 digits and 12 decimal places in a numeric without a precision', async () => {
     await postgres.require('CREATE TABLE unbounded (v numeric)')
     await port.require(`CREATE TABLE unbounded (v ${UNBOUNDED_NUMERIC})`)

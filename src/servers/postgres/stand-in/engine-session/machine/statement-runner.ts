@@ -138,6 +138,8 @@ export function* open(state: SessionState, portal: Portal): Steps<Rows> {
   return portal.rows
 }
 
+const JSONB_IDS = [valueType('jsonb').typeId, valueType('jsonb', true).typeId]
+
 /** Matches errors of an engine that needs argument types to find a function. */
 const NEEDS_TYPES = /no function matches|best candidate|explicit type cast|unnest/i
 
@@ -161,7 +163,10 @@ function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<
   }
   if (statement.lockCalls.length > 0)
     return yield* openLockCalls(state, statement, parameters, cursor)
-  const { sql } = statement
+  // The values of parameters can change the translation, but the bytes must stay as described.
+  const described = portal.formats.includes(1) ? prepared.description?.columns : null
+  const areJsonb = described?.map(({ typeId }) => JSONB_IDS.includes(typeId))
+  const work = { cursor, sql: statement.sql, typeIds: prepared.typeIds, areJsonb }
   const mayBeTime = (index: number): boolean => {
     const value = parameters[index]
     return typeof value === 'string' && SPACED_OFFSET.test(value)
@@ -170,7 +175,7 @@ function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<
   const mayTry = untyped.length === 0 || !(state.block.isInEngine || untyped.some(mayBeTime))
   if (mayTry) {
     try {
-      return yield* perform({ kind: 'open', cursor, sql, parameters, typeIds: prepared.typeIds })
+      return yield* perform({ kind: 'open', ...work, parameters })
     } catch (error) {
       if (untyped.length === 0 || !(error instanceof MeshError)) throw error
       if (error.code !== 'ERR_SQL' || !NEEDS_TYPES.test(error.message)) throw error
@@ -189,7 +194,7 @@ function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<
       { timeZone: state.settings.get('TimeZone') },
     )
   })
-  return yield* perform({ kind: 'open', cursor, sql, parameters: typed, typeIds: prepared.typeIds })
+  return yield* perform({ kind: 'open', ...work, parameters: typed })
 }
 
 function tagOf({ tag }: QueryCommand, rows: number): string {

@@ -44,6 +44,8 @@ export type Work =
       readonly sql: string
       readonly parameters: readonly QueryValue[]
       readonly typeIds?: readonly number[]
+      /** Whether the client expects each column as `jsonb`. By default the plan decides. */
+      readonly areJsonb?: readonly boolean[] | undefined
     }
   /** Fetches rows, and stops early once they fill one write. `formats` are as in Bind. */
   | {

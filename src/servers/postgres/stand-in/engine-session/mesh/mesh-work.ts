@@ -271,7 +271,7 @@ export class MeshWork {
   }
 
   async #openPlan(
-    { cursor, sql, parameters }: WorkOf<'open'>,
+    { cursor, sql, parameters, areJsonb }: WorkOf<'open'>,
     plan: StatementPlan,
     signal: AbortSignal,
   ): Promise<Opened> {
@@ -294,7 +294,10 @@ export class MeshWork {
       this.#runPlan(sql, sent, parameters, signal),
     )
 
-    const opened = new ResultCursor(response, { ...this.#formats, areJsonb: plan.typed?.areJsonb })
+    const opened = new ResultCursor(response, {
+      ...this.#formats,
+      areJsonb: areJsonb ?? plan.typed?.areJsonb,
+    })
     this.#cursors.add(cursor, opened)
     if (plan.afterwards !== undefined)
       await readToEnd((await this.#run(plan.afterwards, [])).batches)
