@@ -1,4 +1,4 @@
-/** Judges each setup of nodes by its rate as a multiple of the last release's in the same rounds. */
+/** Judges each setup of nodes by its rate as a multiple of the release's in the same rounds. */
 import { medianOf } from '../../sim/statistics.ts'
 import { judge, type Verdict } from '../verdict.ts'
 import type { Peak } from './closed-loop.ts'

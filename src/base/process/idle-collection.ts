@@ -2,8 +2,8 @@
  * Returns memory to the system when this process has fallen idle. V8 collects only while a program
  * allocates, so the garbage of the last queries would stay for hours.
  *
- * A collection pauses the whole process, so a library must not start one. In an idle process it also
- * discards optimized code, and the next burst pays half a second of CPU to compile that again.
+ * A collection pauses the whole process, so a library must not start one. In an idle process it
+ * also discards optimized code, and the next burst pays half a second of CPU to compile that again.
  */
 import type { Timer } from '../time/clock.ts'
 import { collection } from './buffer-collection.ts'

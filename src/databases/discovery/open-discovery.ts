@@ -37,7 +37,7 @@ export interface DiscoveryDeps extends PlaneDeps {
 }
 
 export interface Discovery extends Stoppable {
-  readonly lookup: Pick<DatabaseLookup, 'covers' | 'find'>
+  readonly lookup: Pick<DatabaseLookup, 'covers' | 'find' | 'hasServerRoles'>
   /** Serves the server's databases. Call it once all that are named explicitly are registered. */
   start(registry: DiscoveryRegistry): Promise<void>
   /** Takes a URL of the entry `*` with other hosts. Open databases keep their lists. */

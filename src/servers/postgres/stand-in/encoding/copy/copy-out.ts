@@ -1,7 +1,6 @@
 /** COPY TO STDOUT: the rows of a query as lines of text or CSV, or in PostgreSQL's binary form. */
 import { sqlIdentifier } from '../../../../../sql/quoting.ts'
 import { buffersMade } from '../../../../../base/process/buffer-collection.ts'
-import type { QueryValue } from '../../../../../query-protocol/core/query-value.ts'
 import {
   type EngineBatch,
   readToEnd,
@@ -18,8 +17,7 @@ import { lineQuery } from './line-query.ts'
 import { LineWriter } from './line-writer.ts'
 import { tableRecord } from './table-record.ts'
 import { TupleWriter } from './tuple-writer.ts'
-
-export type RunQuery = (sql: string, parameters: readonly QueryValue[]) => Promise<QueryResponse>
+import type { RunQuery } from './run-query.ts'
 
 export interface CopySession extends RowOptions {
   /** The client's setting `TimeZone`. */
