@@ -28,12 +28,20 @@ export interface Peak extends Run, Pick<Load, 'workload' | 'setup' | 'title' | '
   readonly rates: readonly number[]
 }
 
-/** Runs every load once in each round, so that a drift of the machine affects all alike. */
-export async function measurePeaks(loads: readonly Load[], options: LoopOptions): Promise<Peak[]> {
+/**
+ * Runs every load once in each round, so that a drift of the machine affects all alike. After a
+ * seeming loss it adds more rounds, and all of them count.
+ */
+export async function measurePeaks(
+  loads: readonly Load[],
+  options: LoopOptions,
+  seemsToLose: (peaks: readonly Peak[]) => boolean,
+): Promise<Peak[]> {
   if (options.warmUpSeconds > 0) for (const load of loads) await warmUp(load, options.warmUpSeconds)
   await delay(LIMIT_FOUND_MS)
   const measured = new Map(loads.map((load) => [load, [] as Run[]]))
-  for (let round = 1; round <= options.rounds; round++)
+  let { rounds } = options
+  for (let round = 1; round <= rounds; round++) {
     for (const [load, runs] of round % 2 === 1 ? measured : [...measured].reverse()) {
       const run = await measure(load, options)
       runs.push(run)
@@ -42,6 +50,12 @@ export async function measurePeaks(loads: readonly Load[], options: LoopOptions)
       )
       if (run.firstError !== null) process.stderr.write(`  first error: ${run.firstError}\n`)
     }
+    if (round === options.rounds && seemsToLose(peaksOf(measured))) rounds = 3 * rounds - 2
+  }
+  return peaksOf(measured)
+}
+
+function peaksOf(measured: ReadonlyMap<Load, readonly Run[]>): Peak[] {
   return [...measured].map(([{ workload, setup, title, isRelease }, runs]) => {
     const median = runs.toSorted((a, b) => a.perSecond - b.perSecond)[(runs.length - 1) >> 1] as Run
     const sum = (count: 'checks' | 'stale' | 'errors'): number =>

@@ -102,7 +102,9 @@ async function compare<Name extends Setup>(
       )
       loads.splice(at + 1, 0, { ...load, title: `${load.title} (release)`, isRelease: true })
     }
-    return await measurePeaks(loads, loop)
+    return await measurePeaks(loads, loop, (peaks) =>
+      judgePeaks(peaks).some(({ isLoss }) => isLoss),
+    )
   } finally {
     await undoAll()
   }
