@@ -87,7 +87,8 @@ export class SeenStates {
     if (state.reachedBy.has(peerId)) return true
     const position = await this.#positionOf(state)
     // Some servers have no positions, and would be doubted for ever after a restart.
-    if (position === null && state.peerId === ANY_COPY) {
+    const isUnanswered = position === null && state.peerId === ANY_COPY
+    if (isUnanswered && (await this.#deps.positionAt(peerId)) === null) {
       state.reachedBy.add(peerId)
       return true
     }

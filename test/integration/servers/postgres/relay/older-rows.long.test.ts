@@ -140,6 +140,7 @@ describe.skipIf(postgresBin === null)("at a lagging replica's node", () => {
     expect(await read('label=is=primary')).toEqual({ n, warnings: [] })
     await nodes.pop()?.stop('a restart')
     await start('behind', servers.behind)
+    await until('the primary', () => read('label=is=primary, session=other').catch(() => false))
     for (const route of ['local-only', 'local-only, session=own'])
       expect(await read(route)).toEqual({ n: n - 1, warnings: ['older-rows'] })
     await resume()
