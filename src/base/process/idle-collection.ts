@@ -14,7 +14,7 @@ const CHECK_MS = 5_000
 const CPU_SHARE = { idle: 0.03, busy: 0.1 } as const
 /** A trickle of queries looks idle too. Without a burst, collections are this far apart. */
 const TRICKLE_MS = 600_000
-/** A collection pays soon after much growth. After little, it waits out the lulls of a busy day. */
+/** The less the memory has grown, the longer the process must be idle before it collects. */
 const WORTHWHILE = [
   { growthBytes: 64 << 20, afterIdleMs: 20_000 },
   { growthBytes: 16 << 20, afterIdleMs: 180_000 },

@@ -37,7 +37,7 @@ export interface TunnelStream {
 export class TunnelStreams {
   readonly #deps: TunnelStreamsDeps
   readonly #peerId: string
-  /** The protocol of a peer that cannot move streams; null until a peer has turned out so. */
+  /** The protocol to use with an older peer. Null unless the peer has refused the newest one. */
   #olderProtocol: Promise<string> | null = null
   #multiplexer: Multiplexer | null = null
   /** When to try a direct stream again, while the multiplexer runs on a slower one of libp2p. */

@@ -74,7 +74,7 @@ export interface Context extends Environment {
   readonly grouped: Set<string>
   /** The units of the constant intervals so far, by their length: see twin-intervals.ts. */
   readonly intervals: Map<string, Set<string>>
-  /** The aliases in FROM that need an extra column as their `witness`. */
+  /** The aliases in FROM that need an extra column to show whether an outer join found a row. */
   readonly witnessed: Set<string>
   /** The columns of a new table that hold quotients. */
   readonly quotients: string[]
