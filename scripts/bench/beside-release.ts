@@ -1,6 +1,8 @@
 /** The flags and the course of a bench that runs this checkout beside the last release. */
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
+import { SETTLED_AFTER_MS } from '../../src/base/process/heap-growth.ts'
 import type * as Library from '../../src/index.ts'
 import { RELEASED_VERSIONS } from '../../test/released/recordings.ts'
 import type { NodeProcess } from '../../test/support/processes/nodes.ts'
@@ -47,6 +49,9 @@ export async function runBesideRelease(
     const names = await withOtherBuild(flags.against, async (release) => {
       await using cleanUp = new AsyncDisposableStack()
       const rows = await start({ release, current: CHECKOUT }, cleanUp)
+      // A node collects the garbage of its start, and loses its optimized code with it. That would
+      // fall into the first rounds of the build that started last, and slow only those.
+      await sleep(SETTLED_AFTER_MS + 1_000)
       for (const { name, run } of rows.filter((row) => isChosen(row.name))) {
         interrupt.signal.throwIfAborted()
         for (const { text, isLoss } of await run(rounds))

@@ -23,7 +23,7 @@ const OLD_GROWTH_PERCENT = { min: 40, max: 200 } as const
  */
 const POOL_BYTES = 8 << 10
 /** A node loads some of its modules only after it is ready. */
-const SETTLED_AFTER_MS = 5_000
+export const SETTLED_AFTER_MS = 5_000
 
 /** Call it at the start of a process. */
 export function boundHeapGrowth(): void {
