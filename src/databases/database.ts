@@ -7,7 +7,7 @@ import { COORDINATOR_GROUP, isCitus } from '../base/core/clusters.ts'
 import { DEFAULT_CONSISTENCY, type ReadLevel } from '../base/core/consistency.ts'
 import { hasLabels } from '../base/core/labels.ts'
 import { MeshError } from '../base/errors.ts'
-import type { AskedPosition, WaitingRead, QueryEngine } from '../engines/engine.ts'
+import type { WaitingRead, QueryEngine } from '../engines/engine.ts'
 import { ServerList } from '../engines/postgres/server-list.ts'
 import type { CopyReport } from '../mesh/load/core/types.ts'
 import { isActive } from '../mesh/membership/core/members/member-table.ts'
@@ -20,11 +20,12 @@ import type {
 import type { RouteHints } from '../sql/hints.ts'
 import { isInZone, wantedLabels } from '../sql/places.ts'
 import type { TableDifference } from './copies/core/copy-comparison.ts'
-import { ExpectedReturn } from './copies/core/expected-return.ts'
 import type { Copy } from './copies/copy.ts'
+import { Holders } from './copies/holders.ts'
 import { PeerCopy } from './copies/peer-copy.ts'
+import { PrimaryQuestions } from './copies/primary-questions.ts'
 import { FreshReads } from './copies/fresh-reads.ts'
-import { findRemoteCopies, offerIn, type RemoteCopy } from './copies/remote-copies.ts'
+import { findRemoteCopies, type RemoteCopy } from './copies/remote-copies.ts'
 import { TableComparison } from './copies/table-comparison.ts'
 import type { DatabaseDeps, ReadSettings } from './database-deps.ts'
 import type { ListedServer } from './listed/listed-server.ts'
@@ -50,12 +51,8 @@ export class Database {
   readonly #writer: Writer
   readonly #waitingWrites: WaitingWrites
   readonly #tables: TableComparison
-  /** PeerIds of members whose last record offered a copy. Failed ones stay until forgotten. */
-  readonly #holders = new Set<string>()
-  /** The members that last offered a copy with a version before 0.5. */
-  readonly #older = new Set<string>()
-  /** The members with a copy that left in order to restart. */
-  readonly #returning = new Map<string, ExpectedReturn>()
+  readonly #holders: Holders
+  readonly questions: PrimaryQuestions
   readonly reads: FreshReads
   #local: LocalCopy | null = null
   #list: ServerList | null = null
@@ -77,6 +74,8 @@ export class Database {
       memory,
       isReady: (peerId) => this.copyAt(peerId)?.ready === true,
     })
+    this.#holders = new Holders(shared)
+    this.questions = new PrimaryQuestions(this, deps, this.#writer)
     this.#servers = new ListedServers({
       onAdded: (server) => this.#follow(server),
       onRemoved: ({ address }) => this.handleGone(address),
@@ -89,13 +88,13 @@ export class Database {
       hasRestarted: () => this.#hasRestarted,
       local: () => this.#local,
       primary: () => this.primary,
-      isPrimaryUp: () => this.#answeringPrimary() !== undefined,
+      isPrimaryUp: () => this.questions.answering() !== undefined,
       isHandingOver: () => {
         const { offer } = this.#atPeer(this.primary?.peerId ?? '')
         return offer?.engine === 'duckdb' && offer.server?.report?.state === 'standby'
       },
       roundTripMs: () => this.roundTripMs,
-      askCommitted: () => this.#askCommitted(),
+      askCommitted: () => this.questions.committed(),
     })
     this.#tables = new TableComparison({
       ...shared,
@@ -134,17 +133,17 @@ export class Database {
   /** Whether PostgreSQL servers have the database, up or not. */
   get isPostgres(): boolean {
     if (this.catalogEngine !== undefined) return this.catalogEngine.kind === 'postgres'
-    return [...this.#holders].some((peerId) => this.engineKindAt(peerId) === 'postgres')
+    return [...this.#holders.peerIds].some((peerId) => this.engineKindAt(peerId) === 'postgres')
   }
 
   /** Whether a peer has or had a copy, or this node lists servers. */
   get hasOtherCopies(): boolean {
-    return this.#holders.size + this.listed.length > 0
+    return this.#holders.peerIds.size + this.listed.length > 0
   }
 
   /** Whether a copy may pass over some marks of a statement (sql/column-marks.ts). */
   get hasOlderCopies(): boolean {
-    return this.#older.size > 0
+    return this.#holders.hasOlder
   }
 
   /** The engine that knows the catalog: the local copy's, or a listed server's. */
@@ -212,16 +211,7 @@ export class Database {
       const { offer } = this
       if (offer?.engine === 'duckdb' && offer.server?.report === null) return true
     }
-    for (const [peerId, expected] of this.#returning) {
-      const record = members.member(peerId)?.signed.record
-      if (record === undefined || !expected.isAwaited(nowMs, record.datagramEpoch)) {
-        this.#returning.delete(peerId)
-        continue
-      }
-      const offer = offerIn(record, this.name)
-      if (offer !== null && (!isWrite || offer.role === 'primary')) return true
-    }
-    return false
+    return this.#holders.returningOffers().some(({ role }) => !isWrite || role === 'primary')
   }
 
   /**
@@ -431,52 +421,6 @@ export class Database {
     if (this.#writer.isVacant && this.#writer.chooseLocal()) this.#deps.onChange()
   }
 
-  /**
-   * A recent position of the primary in use, or the present one of the server at `peerId`. Null if
-   * the primary is the local server, or if there is no answer.
-   */
-  async askPrimaryPosition(peerId?: string): Promise<AskedPosition | null> {
-    const { self, askPosition } = this.#deps
-    const primary = this.#writer.inUse
-    if (primary === null || primary.peerId === self.peerId) return null
-    const named = peerId ?? primary.peerId
-    const asked = named === primary.peerId ? (this.#answeringPrimary() ?? named) : named
-    if (asked === self.peerId) return null
-    const listed = this.listedAt(asked)
-    if (listed !== undefined) return await listed.askPosition()
-    return await askPosition({ ...primary, peerId: asked }, this.name, peerId === undefined)
-  }
-
-  async #askNextTransaction(): Promise<string | null> {
-    const peerId = this.#answeringPrimary()
-    return peerId === undefined ? null : ((await this.copyAt(peerId)?.nextTransaction()) ?? null)
-  }
-
-  async #askCommitted(): Promise<string | null> {
-    const { self } = this.#deps
-    const peerId = this.#answeringPrimary() ?? this.primary?.peerId ?? self.peerId
-    return peerId === self.peerId ? null : ((await this.copyAt(peerId)?.committed()) ?? null)
-  }
-
-  /**
-   * Finds a way to the primary, or to the source of data files. Several nodes may stand in front of
-   * one server, and the one that first announced it may have left.
-   */
-  #answeringPrimary(): string | undefined {
-    if (this.cluster !== null) return undefined
-    if (this.#local?.ready === true && this.#local.isSource) return this.#deps.self.peerId
-    const listed = this.listed.find(({ ready, role }) => ready && role === 'primary')
-    if (listed !== undefined) return listed.address
-    const up = this.candidates().filter(({ ready, member }) => ready && member.state === 'alive')
-    const chosen = up.find(
-      ({ peerId, offer }) =>
-        peerId === this.primary?.peerId && offer.server?.report?.state === 'primary',
-    )
-    return (
-      chosen ?? up.find(({ role, offer }) => role === 'primary' && offer.engine === 'postgres')
-    )?.peerId
-  }
-
   // The state that `Databases` announces and saves
 
   /** The local copy as this node's record announces it; null if it is absent or private. */
@@ -508,7 +452,7 @@ export class Database {
 
   /** True when no node has a copy. */
   get isUnserved(): boolean {
-    return this.catalogEngine === undefined && this.#holders.size === 0
+    return this.catalogEngine === undefined && this.#holders.peerIds.size === 0
   }
 
   // The inputs, from `Databases`
@@ -530,9 +474,9 @@ export class Database {
   }
 
   #follow({ engine: { failover } }: LocalCopy): void {
-    failover?.followPosition((peerId) => this.askPrimaryPosition(peerId))
+    failover?.followPosition((peerId) => this.questions.position(peerId))
     failover?.followWriter?.(() => this.hasWriter())
-    failover?.followTransactions?.(() => this.#askNextTransaction())
+    failover?.followTransactions?.(() => this.questions.nextTransaction())
   }
 
   /** Reads the state of the local copy, and tells its server whether it may write. */
@@ -547,7 +491,7 @@ export class Database {
     this.#writer.handleOffer(self, this.offer)
     this.#writer.settle(this.#local?.engine.failover)
     this.#writer.checkRivals(self, this.offer)
-    if (!this.#hasRestarted || this.#answeringPrimary() === undefined) return
+    if (!this.#hasRestarted || this.questions.answering() === undefined) return
     this.#hasRestarted = false
     if (this.recordsReads) this.reads.handleRestart()
   }
@@ -555,10 +499,8 @@ export class Database {
   /** Takes a member's copy from its record, or null. Returns whether `settle` must follow. */
   handleOffer(record: MemberRecord, offer: DatabaseOffer | null): boolean {
     this.reads.forget(record.peerId)
-    if (offer !== null && /^0\.[0-4]\./.test(record.softwareVersion)) this.#older.add(record.peerId)
-    else this.#older.delete(record.peerId)
-    if (offer === null) return this.#holders.delete(record.peerId) && this.handleGone(record.peerId)
-    this.#holders.add(record.peerId)
+    if (offer === null) return this.#holders.remove(record.peerId) && this.handleGone(record.peerId)
+    this.#holders.add(record)
     // A follower reports no tables, so those of a copy that it has replaced would stay.
     if (copyRoleOf(offer) === 'follower') this.#tables.forget(record.peerId)
     const isServer = this.#writer.handleOffer(record, offer)
@@ -583,17 +525,13 @@ export class Database {
 
   /** The member table has dropped a member. */
   handleForgotten(peerId: string): void {
-    this.#holders.delete(peerId)
-    this.#older.delete(peerId)
-    this.#returning.delete(peerId)
+    this.#holders.forget(peerId)
     this.reads.forget(peerId)
   }
 
   /** The member with this record restarts, and should be back within `withinMs`. */
-  expectReturn({ peerId, datagramEpoch }: MemberRecord, withinMs: number): void {
-    this.#holders.add(peerId)
-    const nowMs = this.#deps.clock.nowMs()
-    this.#returning.set(peerId, new ExpectedReturn(nowMs, datagramEpoch, withinMs))
+  expectReturn(record: MemberRecord, withinMs: number): void {
+    this.#holders.expectReturn(record, withinMs)
   }
 
   /** This node has joined the mesh, or runs alone. Call `settle` afterwards. */

@@ -165,8 +165,8 @@ describe('the writer of a database', () => {
         askPosition,
         memories: new Map([['shop', { inUse: inUseAt(peerId, 1), replicas: [], companions: [] }]]),
       }).shop()
-    expect(await remembering('a').askPrimaryPosition()).toMatchObject({ position: 'shop at a' })
-    expect(await remembering('self').askPrimaryPosition()).toBeNull()
+    expect(await remembering('a').questions.position()).toMatchObject({ position: 'shop at a' })
+    expect(await remembering('self').questions.position()).toBeNull()
   })
 
   it('is awaited by at most 10,000 writes of all databases together', async () => {

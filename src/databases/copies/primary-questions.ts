@@ -1,0 +1,86 @@
+/** Asks a database's primary how far it has got, by whichever way leads to it at the moment. */
+import type { AskedPosition } from '../../engines/engine.ts'
+import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
+import type { DatabaseDeps } from '../database-deps.ts'
+import type { ListedServer } from '../listed/listed-server.ts'
+import type { LocalCopy } from '../local/local-copy.ts'
+import type { Writer } from '../writer/writer.ts'
+import type { Copy } from './copy.ts'
+import type { RemoteCopy } from './remote-copies.ts'
+
+/** What the questions need to know of a `Database`. */
+interface Copies {
+  readonly name: string
+  readonly local: LocalCopy | null
+  readonly listed: readonly ListedServer[]
+  readonly primary: PrimaryInUse | null
+  readonly cluster: string | null
+  listedAt(address: string): ListedServer | undefined
+  copyAt(peerId: string): Copy | null
+  candidates(): RemoteCopy[]
+}
+
+export class PrimaryQuestions {
+  readonly #copies: Copies
+  readonly #deps: DatabaseDeps
+  readonly #writer: Writer
+
+  constructor(copies: Copies, deps: DatabaseDeps, writer: Writer) {
+    this.#copies = copies
+    this.#deps = deps
+    this.#writer = writer
+  }
+
+  /**
+   * A recent position of the primary in use, or the present one of the server at `peerId`. Null if
+   * the primary is the local server, or if there is no answer.
+   */
+  async position(peerId?: string): Promise<AskedPosition | null> {
+    const { self, askPosition } = this.#deps
+    const primary = this.#writer.inUse
+    if (primary === null || primary.peerId === self.peerId) return null
+    const named = peerId ?? primary.peerId
+    const asked = named === primary.peerId ? (this.answering() ?? named) : named
+    if (asked === self.peerId) return null
+    const listed = this.#copies.listedAt(asked)
+    if (listed !== undefined) return await listed.askPosition()
+    return await askPosition({ ...primary, peerId: asked }, this.#copies.name, peerId === undefined)
+  }
+
+  async nextTransaction(): Promise<string | null> {
+    const peerId = this.answering()
+    return peerId === undefined
+      ? null
+      : ((await this.#copies.copyAt(peerId)?.nextTransaction()) ?? null)
+  }
+
+  async committed(): Promise<string | null> {
+    const { self } = this.#deps
+    const peerId = this.answering() ?? this.#copies.primary?.peerId ?? self.peerId
+    return peerId === self.peerId
+      ? null
+      : ((await this.#copies.copyAt(peerId)?.committed()) ?? null)
+  }
+
+  /**
+   * Finds a way to the primary, or to the source of data files. Several nodes may stand in front of
+   * one server, and the one that first announced it may have left.
+   */
+  answering(): string | undefined {
+    if (this.#copies.cluster !== null) return undefined
+    if (this.#copies.local?.ready === true && this.#copies.local.isSource)
+      return this.#deps.self.peerId
+    const listed = this.#copies.listed.find(({ ready, role }) => ready && role === 'primary')
+    if (listed !== undefined) return listed.address
+    const up = this.#copies
+      .candidates()
+      .filter(({ ready, member }) => ready && member.state === 'alive')
+    const chosen = up.find(
+      ({ peerId, offer }) =>
+        peerId === this.#copies.primary?.peerId && offer.server?.report?.state === 'primary',
+    )
+    return (
+      chosen ?? up.find(({ role, offer }) => role === 'primary' && offer.engine === 'postgres')
+    )?.peerId
+  }
+}
