@@ -6,6 +6,7 @@ import { isMissingMark } from '../columns/missing-marks.ts'
 import { areCalendarNames, isEnglishName, WORD } from './calendar-names.ts'
 import { CURRENCY_CODES, type Measure, readMeasure } from './measures.ts'
 import { withoutNames } from './numbered-names.ts'
+import { isSurelyBefore } from './unit-order.ts'
 
 export interface Suspicion {
   readonly hasDates: boolean
@@ -30,7 +31,7 @@ export function suspect(counts: ReadonlyMap<string, number>): Suspicion | null {
   const values = all.filter((text) => !isMissingMark(text))
   const [first = '', second = ''] = values
   if (areBareNames(values)) return { hasDates: true, misplaced: [first, second], examples: [] }
-  if (areCodes(values)) return null
+  if (areCodes(values) || areGroupedCodes(values)) return null
   const measures = measuresAmong(values)
   const rows = (texts: readonly string[]): number =>
     texts.reduce((sum, text) => sum + (counts.get(text) ?? 0), 0)
@@ -52,7 +53,8 @@ export function misplacedBeside(
 ): Suspicion['misplaced'] {
   // A bound such as `2019` for `2019-Q3` needs no unit.
   const words = readMeasure(values[0] ?? '')?.words ?? []
-  const texts = [...new Set([...values, ...others.filter((text) => readMeasure(text) !== null)])]
+  const bounds = others.filter((text) => readMeasure(text) !== null || isEnglishName(text))
+  const texts = [...new Set([...values, ...bounds])]
   return findMisplaced(texts.sort(), (text) => {
     const measure = readMeasure(text)
     return measure?.words.length === 0 && (!measure.isDate || /^\d{4}/.test(values[0] ?? ''))
@@ -83,7 +85,7 @@ function areCodes(values: readonly string[]): boolean {
   // Pairs such as `12-340` are keys if there are too many of them for ranges or months.
   const pairs = values.filter((text) => /^\d+-\d+$/.test(text) && !/\b(?:0?\d|1[0-2])\b/.test(text))
   if (pairs.length > RANGES_MAX) return true
-  const places = values.map((text) => /^(\d{4,}) (\p{Lu}\D+)$/u.exec(text) ?? [])
+  const places = values.map((text) => /^(\d{4,}|\d{2,}-\d{3,}) (\p{Lu}\D+)$/u.exec(text) ?? [])
   const names = new Set(
     places.map(([, , name = '']) => name).filter((name) => !CURRENCY_CODES.has(name)),
   )
@@ -94,6 +96,25 @@ function areCodes(values: readonly string[]): boolean {
   return (
     numbers.length * 2 < values.length && letters.size > 1 && (letters.has('A') || letters.has('a'))
   )
+}
+
+/** Recognises codes such as `12-345` and `40-47-84`, which look like ranges and dates. */
+function areGroupedCodes(values: readonly string[]): boolean {
+  // Other countries' postal codes and words for a missing one may stand among them.
+  const grouped = values.filter((text) => /\d/.test(text) && !/^\d{4,6}$/.test(text))
+  const are = (form: RegExp): boolean => grouped.every((text) => form.test(text))
+  const areMost = (form: RegExp): boolean =>
+    grouped.filter((text) => form.test(text)).length * 2 >= grouped.length
+  if (grouped.length < 2) return false
+  const hasOneShape = new Set(grouped.map((text) => shapeOf(text).replace(/[A-Z]/, 'A'))).size === 1
+  if (are(/^\d+([-./])\d\d\1\d\d$/))
+    return hasOneShape && grouped.length === values.length && !areMost(/\b(?:0\d|1[0-2])\b/)
+  if (are(/^\d+-[A-Z]\d\d+$/)) return hasOneShape && !are(/-[MPW]/)
+  if (!are(/^\d+-\d+$/) || areMost(/\b(?:1[3-9]|2[01])\d\d\b/)) return false
+  // Ranges have no zeros before their ends, and those that gain a digit have round ends.
+  if (grouped.some((text) => /-0\d\d$/.test(text))) return true
+  const [low = '', high = ''] = grouped[0]?.split('-') ?? []
+  return hasOneShape && high.length > 2 && low.length !== high.length && !are(/^[1-9].*[059]$/)
 }
 
 function measuresAmong(values: readonly string[]): Map<string, Measure> {
@@ -149,11 +170,9 @@ function isInOrder(a: Measure, b: Measure): boolean {
       .filter((word) => !isDate || !/^[TZ]$/.test(word))
       .map((word) => word.replace(/(?<=..)s$|^(?:st|nd|rd|th)$/, ''))
       .join(' ')
-  return (
-    unit(a) === unit(b) &&
-    a.keys.every((key, reading) => {
-      const steps = key.map((number, at) => (b.keys[reading]?.[at] ?? number) - number)
-      return (steps.find((step) => step !== 0) ?? 0) >= 0
-    })
-  )
+  if (unit(a) !== unit(b)) return isSurelyBefore(a, b)
+  return a.keys.every((key, reading) => {
+    const steps = key.map((number, at) => (b.keys[reading]?.[at] ?? number) - number)
+    return (steps.find((step) => step !== 0) ?? 0) >= 0
+  })
 }

@@ -29,6 +29,8 @@ beforeAll(async () => {
   await folder.put('names.csv', asCsv(['Ann', 'Bo']))
   await folder.put('even.csv', asCsv(['10 kg', '70 kg']))
   await folder.put('heavy.csv', asCsv(['100 kg', '700 kg']))
+  await folder.put('zips.csv', asCsv(['00-950', '12-345', '80-001']))
+  await folder.put('spring.csv', asCsv(['Apr 2019', 'May 2019']))
   await folder.put('quarters.csv', asCsv(['2019-Q3', '2020-Q1']))
   await folder.put('late.csv', asCsv([...Array(9000).keys(), -991].map((at) => `${at + 1000} m`)))
   for (const name of ['accepted', 'typed']) await folder.put(`${name}.csv`, asCsv(MINUTES))
@@ -149,6 +151,7 @@ describe('a query', () => {
     'SELECT max(x) FROM j, unnest(l) u(x)',
     "SELECT list_filter(l, lambda x: x > '5') FROM j",
     "FROM even WHERE v > '5 kg'",
+    ...['Jun', 'Jun 2019'].map((bound) => `FROM spring WHERE v > '${bound}'`),
     'FROM even UNION FROM heavy ORDER BY v',
   ])('warns: %s', async (sql) => expect(await warned(sql)).toBe(true))
 
@@ -162,10 +165,11 @@ describe('a query', () => {
       "try_strptime(v, '%j min')",
       "CASE v WHEN '99 min' THEN 1 END",
     ].map((key) => `FROM t ORDER BY ${key}`),
-    ...['even', 'accepted', 'typed'].map((table) => `SELECT max(v) FROM ${table}`),
+    ...['even', 'spring', 'accepted', 'typed'].map((table) => `SELECT max(v) FROM ${table}`),
     "SELECT count(*) FROM t WHERE v = '99 min' OR v LIKE '1%' OR v IN ('1')",
     'SELECT v, count(v) FROM t GROUP BY v HAVING count(DISTINCT v) > 0 ORDER BY 2',
     'SELECT arg_max(v, id) FROM t',
+    "FROM zips WHERE v < '5' ORDER BY v",
     'SELECT lag(v) OVER (PARTITION BY v ORDER BY id) FROM t',
     'SELECT name AS v FROM t ORDER BY v',
     'FROM t, names ORDER BY names.v',
