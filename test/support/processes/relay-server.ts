@@ -21,6 +21,7 @@ import { client, readServerMessages } from '../postgres-messages.ts'
 export interface RelayServer {
   readonly port: number
   readonly engine: PostgresEngine
+  readonly source: LinkSource
   readonly events: EventView[]
   close(): Promise<void>
 }
@@ -48,6 +49,7 @@ export async function startRelayServer(url: string): Promise<RelayServer> {
   return {
     port: (server.address() as AddressInfo).port,
     engine,
+    source,
     events,
     close: async () => {
       for (const socket of sockets) socket.destroy()

@@ -84,7 +84,7 @@ export class QueueDriver {
   async #deliver(messages: Buffer, lossesBefore: number): Promise<Buffer> {
     const { link, guard, session } = this.#parts
     const { delivery } = session
-    const failure = await this.#mover.prepare(messages).then(() => null, reportOf)
+    const failure = await this.#mover.prepare(messages, lossesBefore).then(() => null, reportOf)
     // A loss may have ended the batch or the block that these messages belong to.
     if (session.state === 'closed' || delivery.losses > lossesBefore) return NO_BYTES
     const batch = firstBatch(messages)

@@ -32,19 +32,23 @@ const WRONG_SETTING = /^(?:22|42)/
 export class SessionMover {
   readonly #parts: SessionParts
   readonly #forwarder: Forwarder
+  /** The losses before the messages that are being prepared. The greeting outlasts any number. */
+  #lossesBefore = Infinity
 
   constructor(parts: SessionParts, forwarder: Forwarder) {
     this.#parts = parts
     this.#forwarder = forwarder
   }
 
-  /** The loss of earlier messages is dealt with before the session takes another connection. */
+  /** A loss is dealt with before the session waits for another server, or it would wait twice. */
   get #hasLoss(): boolean {
-    return this.#parts.session.delivery.state !== 'sending'
+    const { state, losses } = this.#parts.session.delivery
+    return state !== 'sending' || losses > this.#lossesBefore
   }
 
   /** Gets a connection that fits the messages, with the client's block open. @throws MeshError */
-  async prepare(messages: Buffer): Promise<void> {
+  async prepare(messages: Buffer, lossesBefore: number): Promise<void> {
+    this.#lossesBefore = lossesBefore
     const { machine, link, access, session } = this.#parts
     const { delivery } = session
     const isIdle = machine.isIdle && (delivery.block === null || delivery.isBlockLost)

@@ -4,7 +4,8 @@ import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { notStarted } from '../../../../../src/base/errors.ts'
 import { TestMesh, until } from '../../../../support/processes/nodes.ts'
 import { startRelayServer, RawClient } from '../../../../support/processes/relay-server.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
@@ -36,6 +37,30 @@ describe.skipIf(postgresBin === null || !existsSync(pgbench))(
     afterAll(async () => {
       await mesh.stop()
       await server.remove()
+    })
+
+    it('wait only once for a server that is lost while their statement is parsed', async () => {
+      const relay = await startRelayServer(`postgres://mesh@127.0.0.1:${server.port}/users`)
+      onTestFinished(() => relay.close())
+      onTestFinished(() => void vi.restoreAllMocks())
+      vi.spyOn(relay.source, 'isSplit').mockReturnValue(true)
+      const take = vi.spyOn(relay.source, 'take')
+      const { raw } = await RawClient.open(relay.port, { user: 'mesh' })
+      const [[asked], [taken]] = [take.mock.calls, take.mock.settledResults]
+      vi.spyOn(relay.source.statements, 'find').mockImplementationOnce(async () => {
+        if (taken?.type === 'fulfilled') taken.value.release('broken')
+        asked?.[0].receiver.handleLost('failed')
+        return null
+      })
+      take.mockClear().mockImplementation(async () => {
+        const laterMs = performance.now() + 30_000
+        vi.spyOn(performance, 'now').mockReturnValue(laterMs)
+        throw notStarted('ERR_NO_PRIMARY', 'no primary has come')
+      })
+      expect(await raw.query('COPY notes FROM STDIN')).toContainEqual(
+        expect.stringMatching(/^Error/),
+      )
+      expect(take).toHaveBeenCalledOnce()
     })
 
     it('all get their turns', async () => {
