@@ -5,7 +5,11 @@ import type { TextOutput } from '../context.ts'
  * Writes a result to its end and returns how many values were cut to fit the terminal. It keeps
  * about one batch in memory and asks for the next one when the output has taken it.
  */
-export type ResultWriter = (result: QueryResult, output: TextOutput) => Promise<number>
+export type ResultWriter = (
+  result: QueryResult,
+  output: TextOutput,
+  warn?: (message: string) => void,
+) => Promise<number>
 
 const chunkCharactersMax = 64 * 1024
 

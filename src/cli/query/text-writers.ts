@@ -5,6 +5,7 @@ import type { ResultValue } from '../../query-protocol/results/types.ts'
 import { csvLine, escapeFormula, toJson, toText } from '../../query-protocol/results/value-text.ts'
 import type { TextOutput } from '../context.ts'
 import { ChunkedText, type ResultWriter } from './chunked-text.ts'
+import { LossyCsv } from './lossy-csv.ts'
 
 /** Writes one JSON array, one row per line. */
 export const writeJson: ResultWriter = async (result, output) => {
@@ -32,11 +33,14 @@ export const writeSpreadsheetCsv: ResultWriter = csvWriter(escapeFormula)
 
 function csvWriter(safe: (field: string) => string): ResultWriter {
   const field = (value: ResultValue): string | null => (value === null ? null : safe(toText(value)))
-  return async (result, output) => {
+  return async (result, output, warn) => {
+    const lossy = new LossyCsv()
     await writeRows(result, output, {
       head: csvLine(uniqueNames(result.columns).map(safe)),
-      lineOf: (row) => csvLine(row.map(field)),
+      lineOf: (row) => lossy.pass(csvLine(row.map(field))),
     })
+    const isSaved = result.columns.length === 1 && !output.isTerminal
+    if (isSaved && lossy.warning !== null) warn?.(lossy.warning)
     return 0
   }
 }

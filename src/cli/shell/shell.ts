@@ -239,9 +239,11 @@ export class Shell {
       const limit = new RowLimit(this.#rowsMax, isSurelyRead(sql))
       const write = await loadWriter(format)
       const limited = withBatches(result, limit.apply(progress.follow(result)))
-      const cut = await write(limited, stdout)
+      const losses: string[] = []
+      const cut = await write(limited, stdout, (loss) => losses.push(loss))
       await progress.end()
       if (result.warnings.length > 0) await stderr.write(warningsText(result.warnings, stderr))
+      for (const loss of losses) await stderr.write(`warning: ${loss}\n`)
       if (cut > 0) await stderr.write(`${cutValuesText(cut)}\n`)
       if (isInteractive || this.#isTiming)
         await stderr.write(`${limit.text()}${this.#timingText(answer, nowMs() - startedMs)}\n`)

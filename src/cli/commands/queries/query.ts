@@ -309,15 +309,17 @@ class QueryRun {
     const firstAnswerMs = nowMs() - startedMs
     if (transaction !== true) await this.#reportRoute(result.route)
     const write = await loadWriter(this.#format, { escapeFormulas })
+    const losses: string[] = []
     let cut: number
     try {
-      cut = await write(this.#progress.follow(result), stdout)
+      cut = await write(this.#progress.follow(result), stdout, (loss) => losses.push(loss))
     } finally {
       await this.#progress.end()
       // The warnings also apply to the first rows of a result that was cut short.
       if (result.warnings.length > 0) await stderr.write(warningsText(result.warnings, stderr))
     }
     const totalMs = nowMs() - startedMs
+    for (const loss of losses) await stderr.write(`warning: ${loss}\n`)
     if (cut > 0)
       await stderr.write(`${cutValuesText(cut)} Add --format jsonl to see them in full.\n`)
     const trailer = result.trailer()

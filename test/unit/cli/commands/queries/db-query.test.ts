@@ -40,6 +40,19 @@ describe('db:query formats', () => {
     expect(process.clientsClosed).toBe(1)
   })
 
+  it.each([
+    [['a', null], /last nulls/],
+    [['', null, null], /last nulls/],
+    [['', 'a'], /empty texts/],
+    [['', null, 'a', null], /^$/],
+    [['a'], /^$/],
+  ])('warns only if an import would change the single CSV column %j', async (values, warning) => {
+    const result = fakeResult({ columns: columns.slice(1), batches: [values.map((one) => [one])] })
+    const process = new FakeProcess({ query: () => Promise.resolve(result) })
+    const { code, stderr } = await process.run('db:query', 'users', 'FROM t', '--format', 'csv')
+    expect([code, stderr]).toEqual([0, expect.stringMatching(warning)])
+  })
+
   it('draws a table on a terminal', async () => {
     const { stdout, stderr } = await new FakeProcess({
       terminal: true,
