@@ -4,12 +4,13 @@
  * Each process that runs from a copy has a file in its folder `users`. A copy is deleted only
  * after `rmdir` of that folder has succeeded, and a process joins only by creating its file there.
  * The file system orders the two, so no process loses its copy. A kernel lock on the file shows
- * other containers whether the process still runs.
+ * other containers whether the process still runs. Without locks, it renews the file's time.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import * as fs from 'node:fs'
 import { hostname } from 'node:os'
 import { basename, dirname, join } from 'node:path'
+import { background } from '../background.ts'
 import { isFileLocked, lockFile } from '../files/file-lock.ts'
 import { identifyProcess, isRunning } from '../process/process-identity.ts'
 import { type BuildFile, listBuildFiles } from './build-files.ts'
@@ -20,6 +21,11 @@ const FREE_BYTES_MIN = 256 << 20
 const UNUSED_AGE_MS_MIN = 60_000
 /** Ends the name of a user's file once its process has locked it. */
 const LOCKED_SUFFIX = '@locked'
+/** Ends the name of a user's file whose process cannot lock it, and renews its time instead. */
+const RENEWED_SUFFIX = '@renewed'
+const RENEW_MS = 3_600_000
+/** Long enough for a paused container, and for hosts whose clocks differ. */
+const RENEWED_AGE_MS_MAX = 30 * 24 * 3_600_000
 const copyName = /^[0-9a-f]{16}(-\w{6})?$/
 
 /**
@@ -91,21 +97,34 @@ function addUser(copy: string): string {
   const fields = [pid, startTicks, boot, pidNamespace(), hostname(), randomBytes(4).toString('hex')]
   const path = join(copy, 'users', fields.join('@'))
   fs.writeFileSync(path, '', { mode: 0o700 })
-  if (lockFile(path) === null) return path
-  fs.renameSync(path, path + LOCKED_SUFFIX)
-  return path + LOCKED_SUFFIX
+  const isLocked = lockFile(path) !== null
+  const userFile = path + (isLocked ? LOCKED_SUFFIX : RENEWED_SUFFIX)
+  fs.renameSync(path, userFile)
+  if (!isLocked) keepRenewing(userFile)
+  return userFile
 }
 
-/** Without a lock, a process of another host or container is invisible and counts as running. */
+/** A new copy is renamed after its first user has joined, so the file has two possible paths. */
+function keepRenewing(userFile: string): void {
+  const paths = new Set([userFile, userFile.replace(/-\w{6}(?=.users.[^/\\]+$)/, '')])
+  const renew = (path: string): Promise<void> => fs.promises.utimes(path, new Date(), new Date())
+  // A renewal that fails has hundreds of further attempts before the file counts as old.
+  setInterval(() => background(Promise.allSettled([...paths].map(renew))), RENEW_MS).unref()
+}
+
+/** Without a lock, a process of another host or container runs while it renews its file. */
 function hasEnded(userFile: string): boolean {
   const isLocked = userFile.endsWith(LOCKED_SUFFIX) ? isFileLocked(userFile) : null
   if (isLocked !== null) return !isLocked
   const [pid, startTicks, boot = '', namespace, host] = basename(userFile).split('@')
   const identity = { pid: Number(pid), startTicks: Number(startTicks), boot }
-  if (boot !== identifyProcess(process.pid).boot) return host === hostname()
+  const isOld =
+    userFile.endsWith(RENEWED_SUFFIX) &&
+    Date.now() - fs.statSync(userFile).mtimeMs > RENEWED_AGE_MS_MAX
+  if (boot !== identifyProcess(process.pid).boot) return host === hostname() || isOld
   // Without a start time there is no /proc, so equal boots and namespaces prove nothing.
-  if (identity.startTicks === 0 && host !== hostname()) return false
-  return namespace === pidNamespace() && !isRunning(identity)
+  if (identity.startTicks === 0 && host !== hostname()) return isOld
+  return namespace === pidNamespace() ? !isRunning(identity) : isOld
 }
 
 function pidNamespace(): string {

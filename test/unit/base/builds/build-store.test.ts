@@ -2,7 +2,7 @@ import * as fs from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { holdCopy } from '../../../../src/base/builds/build-store.ts'
 
 let folder: string
@@ -86,4 +86,26 @@ it('keeps a native library that an installation overwrites in place', () => {
   const copy = hold()
   write(library, 'second')
   expect(fs.readFileSync(join(copy, library), 'utf8')).toBe('first')
+})
+
+it.each([
+  ['keeps the copy of a running', true, 2],
+  ['deletes the copy of a long ended', false, 1],
+])('%s container without locks', async (_, isRunning, copies) => {
+  const sqlite = vi.spyOn(process, 'getBuiltinModule').mockReturnValue(undefined)
+  vi.useFakeTimers({ toFake: ['setInterval'] })
+  onTestFinished(() => {
+    sqlite.mockRestore()
+    vi.useRealTimers()
+  })
+  const users = join(hold(), 'users')
+  const [user = ''] = fs.readdirSync(users)
+  fs.utimesSync(join(users, user), 0, 0)
+  if (isRunning) {
+    vi.advanceTimersByTime(3_600_000)
+    await vi.waitUntil(() => fs.statSync(join(users, user)).mtimeMs > 0)
+  }
+  fs.renameSync(join(users, user), join(users, user.split('@').with(3, '1').join('@')))
+  write(MAIN, 'second')
+  expect(fs.readdirSync(dirname(hold()))).toHaveLength(copies)
 })
