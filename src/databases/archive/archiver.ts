@@ -18,7 +18,7 @@ import { BUCKET_URL } from './options.ts'
 import { type ArchiveRecord, readRecord, writeRecord } from './records.ts'
 import type { ObjectStore } from './stores/object-store.ts'
 import { openStore } from './stores/open-store.ts'
-import { sweep } from './sweep.ts'
+import { sweep, SWEEP_MS } from './sweep.ts'
 
 const RETRY_MS = 2_000
 const AWAIT_WRITES_MS = 250
@@ -281,10 +281,21 @@ export class Archiver {
       if (!(await confirm())) return false
       this.#upkeptMs = clock.nowMs()
       if (writer !== null) this.#lostBlocks = await writer.findLost()
-      await sweep(history, { keepMs: settings.keepMs, isFull, wallMs: () => clock.wallMs() })
+      await sweep(history, { keepMs: settings.keepMs, isFull, wallMs: () => this.#sweepWallMs() })
       return true
     })
     this.#isUpkeeping = false
+  }
+
+  /** @throws MeshError ERR_ARCHIVE if the clock is so far ahead that states would expire early */
+  #sweepWallMs(): number {
+    const wallMs = this.#deps.clock.wallMs()
+    const storeMs = this.#store?.answeredWallMs ?? wallMs
+    if (wallMs - storeMs <= SWEEP_MS) return wallMs
+    throw archiveError(
+      `no state expires, because this node's clock shows ${timeText(wallMs)} and the bucket's ${timeText(storeMs)}`,
+      'Correct the clock that is wrong.',
+    )
   }
 
   /** Records a failure, and logs it unless the last one needed the same remedy. */

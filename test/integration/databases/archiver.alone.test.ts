@@ -146,6 +146,20 @@ it('frees a bucket that is full at its start', async () => {
   expect(archiver.view).toMatchObject(CURRENT)
 })
 
+it('expires nothing while its clock is days ahead of the bucket', async () => {
+  const first = await primary(BUCKET)
+  await first.write()
+  await first.write()
+  await first.archiver.close()
+  const before = states()
+  clock.advance(Date.now() + 48 * HOUR_MS)
+  const { archiver } = await primary(BUCKET, RESTARTED)
+  await until(() => archiver.view.problem)
+  await rounds(3, 25 * HOUR_MS)
+  expect(archiver.view.problem?.reason).toContain('no state expires')
+  expect(states()).toEqual(expect.arrayContaining(before))
+})
+
 it('leaves an empty mount point alone during an upload and after a start', async () => {
   const [mount, drive] = [join(folder, 'mount'), join(folder, 'drive')]
   const first = await primary(mount)

@@ -50,6 +50,7 @@ interface Place {
 
 class BucketStore implements ObjectStore {
   readonly url: string
+  answeredWallMs: number | undefined
   readonly #client: S3
   readonly #signal: AbortSignal
   readonly #checkKey = `check.${randomBytes(6).toString('hex')}`
@@ -62,6 +63,12 @@ class BucketStore implements ObjectStore {
     this.url = url
     this.#client = client
     this.#signal = signal
+    client.middlewareStack.add((next) => async (request) => {
+      const answer = await next(request)
+      const { headers } = answer.response as { readonly headers: { readonly date?: string } }
+      this.answeredWallMs = Date.parse(headers.date ?? '') || undefined
+      return answer
+    })
   }
 
   get(key: string): Promise<Uint8Array | null> {

@@ -1,6 +1,8 @@
 /** The bucket or folder that holds an archive. Every call may throw MeshError ERR_ARCHIVE. */
 export interface ObjectStore {
   readonly url: string
+  /** The server's clock at its last answer. Absent if the store has no clock of its own. */
+  readonly answeredWallMs?: number | undefined
   /** Returns null if there is no such object. */
   get(key: string): Promise<Uint8Array | null>
   /** The object appears whole or not at all. */
