@@ -145,5 +145,11 @@ function contentOf({ digest, isMissing }: Holding): string {
 
 function isDifferent(one: Holding, other: Holding): boolean {
   if (one.isMissing || other.isMissing) return one.isMissing !== other.isMissing
-  return one.digest !== null && other.digest !== null && one.digest !== other.digest
+  if (one.digest === null || other.digest === null) return false
+  return one.digest !== other.digest && kindOf(one.digest) === kindOf(other.digest)
+}
+
+/** `=` marks the digest of a view's SQL, and `#` that of only columns and the number of rows. */
+function kindOf(digest: string): string | undefined {
+  return /^[=#]/.exec(digest)?.[0]
 }

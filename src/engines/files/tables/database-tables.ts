@@ -20,8 +20,12 @@ const QUIET_MS = 10_000
 const WAIT_MS_MAX = 1_000
 
 const CATALOGUE = `SELECT schema_name, table_name, column_name, data_type,
-    table_oid IN (SELECT table_oid FROM duckdb_tables()) AS has_rows
-  FROM duckdb_columns() WHERE NOT internal AND database_name = current_database()
+    table_oid IN (SELECT table_oid FROM duckdb_tables()) AS has_rows,
+    coalesce(definition, '')
+  FROM duckdb_columns() LEFT JOIN (
+    SELECT view_oid AS table_oid, md5(sql) AS definition FROM duckdb_views()
+    WHERE NOT internal AND database_name = current_database()) USING (table_oid)
+  WHERE NOT internal AND database_name = current_database()
     AND schema_name <> '${DECISIONS_SCHEMA}'
     AND NOT regexp_full_match(schema_name, '${TEMPORARY_PATTERN}')
   ORDER BY schema_name <> 'main', schema_name, table_name, column_index`
@@ -43,6 +47,8 @@ interface StoredTable {
   readonly source: string
   /** False for a view. */
   readonly hasRows: boolean
+  /** A hash of a view's SQL; empty for a table. */
+  readonly definition: string
   readonly columns: TableColumn[]
   rows: number | null
   hashSum: string | null
@@ -110,7 +116,7 @@ export class DatabaseTables {
     if (!state.isRead) return null
     return (await this.#tablesOf(state)).map((table) => ({
       name: table.name,
-      digest: digestOf(table),
+      digest: digestOf(table) ?? outlineOf(table),
     }))
   }
 
@@ -138,12 +144,20 @@ export class DatabaseTables {
   async #list(): Promise<readonly StoredTable[]> {
     const rows = await this.#query(CATALOGUE)
     const tables = new Map<string, StoredTable>()
-    for (const [schema = '', table = '', column = '', type = '', hasRows] of rows) {
+    for (const [
+      schema = '',
+      table = '',
+      column = '',
+      type = '',
+      hasRows,
+      definition = '',
+    ] of rows) {
       const source = `${sqlIdentifier(schema)}.${sqlIdentifier(table)}`
       const known = tables.get(source) ?? {
         name: schema === 'main' ? table : `${schema}.${table}`,
         source,
         hasRows: hasRows === 'true',
+        definition,
         columns: [],
         rows: null,
         hashSum: null,
@@ -200,4 +214,9 @@ export class DatabaseTables {
 
 function digestOf({ columns, rows, hashSum }: StoredTable): string | null {
   return rows === null ? null : tableDigest({ columns, rows, hashSum })
+}
+
+/** Stands in for rows that are not hashed. Its first sign keeps it apart from other digests. */
+function outlineOf({ hasRows, definition, columns, rows }: StoredTable): string {
+  return hasRows ? `#${tableDigest({ columns, rows: rows ?? 0, hashSum: '' })}` : `=${definition}`
 }

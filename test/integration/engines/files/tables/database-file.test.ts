@@ -1,6 +1,8 @@
 /** Checks the reports and digests of the tables of a DuckDB file. */
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { CopyComparison } from '../../../../../src/databases/copies/core/copy-comparison.ts'
+import * as tableDigest from '../../../../../src/engines/files/tables/table-digest.ts'
 import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-options.ts'
 import { until } from '../../../../support/processes/nodes.ts'
 import { openEngine, prepareFile, temporaryFolder } from '../../duckdb/fixtures.ts'
@@ -48,7 +50,10 @@ describe('the tables of a DuckDB file', () => {
       { name: 'the name', type: 'VARCHAR' },
     ])
     expect(reports.map(({ digest }) => digest !== null)).toEqual([false, true, true])
-    const digests = reports.map(({ name, digest }) => ({ name, digest }))
+    const digests = reports.map(({ name, digest }) => ({
+      name,
+      digest: digest ?? (expect.stringMatching(/^=/) as string),
+    }))
     expect(await until('the digests of the copy', () => two.tableDigests())).toEqual(digests)
     await rows(one, 'UPDATE people SET "the name" = \'Grace\' WHERE id = 1')
     // Digests of a file that is being written would be old when they arrive.
@@ -56,6 +61,26 @@ describe('the tables of a DuckDB file', () => {
     const after = (await one.tables()).map(({ digest }) => digest)
     expect(after[1]).not.toBe(digests[1]?.digest)
     expect(after[2]).toBe(digests[2]?.digest)
+  })
+
+  it.each<[string, string[], number?]>([
+    ['create or replace view names as select "the name" from people', []],
+    ['CREATE OR REPLACE VIEW names AS SELECT "the name" FROM people WHERE id > 1', ['names']],
+    ['DROP VIEW names; CREATE TABLE names AS SELECT "the name" FROM people', []],
+    ['DELETE FROM people WHERE id = 1', ['people'], 0],
+    ['SELECT 1', [], 0],
+    ['DROP TABLE people', ['people']],
+  ])('after %s differ in %j', async (change, differing, hashedBytesMax = Infinity) => {
+    const limit = vi.spyOn(tableDigest, 'HASHED_BYTES_MAX', 'get').mockReturnValue(hashedBytesMax)
+    onTestFinished(() => limit.mockRestore())
+    const comparison = new CopyComparison({ database: 'shop', heldMs: 0 })
+    for (const [name, statements] of Object.entries({ one: TABLES, two: [...TABLES, change] })) {
+      await prepareFile(join(folder.path, `${name}.duckdb`), statements)
+      const engine = await serve(`${name}.duckdb`, 'replica')
+      const tables = await until('the digests', () => engine.tableDigests())
+      comparison.handleReport(0, name, { database: 'shop', tables, isWhole: true })
+    }
+    expect(comparison.differences().map(({ table }) => table)).toEqual(differing)
   })
 
   it('have the digests of the same data in a text file', async () => {
