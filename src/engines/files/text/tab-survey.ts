@@ -79,8 +79,14 @@ export class TabSurvey {
     const isWritten =
       signs.has('first') || (signs.has('written') && (isQuotedValid || !signs.has('bare')))
     if (escape === 'backslash' && !isWritten) return { quote: '', escape: '\\', doubts: [] }
-    if (this.#plainWidths.size > 1 || isWritten) return { quote: '"', escape: '"', doubts: [] }
+    if (this.#plainWidths.size > 1) return { quote: '"', escape: '"', doubts: [] }
     const mayBeCopy = !signs.has('foreign') && escape === undefined && (quote ?? 'none') === 'none'
+    if (isWritten) {
+      // No writer of CSV leaves a quote bare, but COPY does.
+      const isOpen = mayBeCopy && signs.has('bare') && (signs.has('null') || signs.has('escape'))
+      const doubts = doubt('quotes-removed', isOpen ? signs.get('written') : undefined)
+      return { quote: '"', escape: '"', doubts }
+    }
     if (mayBeCopy && signs.has('null')) return { quote: '', escape: '\\', doubts: [] }
     const escapes = doubt('backslashes-kept', mayBeCopy ? signs.get('escape') : undefined)
     // In one column, the lines of a quoted cell always look like rows with bare quotes.
