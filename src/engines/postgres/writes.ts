@@ -23,8 +23,6 @@ export type WritesDeps = ReadsDeps &
   Pick<TransactionsDeps, 'timelines' | 'classifier' | 'positions' | 'closing' | 'forget'>
 
 const TIMEOUTS = ['statement_timeout', 'idle_in_transaction_session_timeout']
-/** A write with a result up to this size is committed before its caller gets the first row. */
-const HELD_BYTES_MAX = 16 << 20
 
 export async function executeWrite(
   deps: WritesDeps,
@@ -112,7 +110,7 @@ class Write {
       fail: (error) => (isDelivered ? fail(error) : Promise.resolve(error as Error)),
     })
     const isDone = isDoneByFirstRow(inspection.facts)
-    const batches = isDone ? await readAhead(result.batches, HELD_BYTES_MAX) : result.batches
+    const batches = isDone ? await readAhead(result.batches, request.signal) : result.batches
     isDelivered = true
     this.#isDone = isDone
     if (this.#isDone) run.graceMs = GRACE_MS

@@ -1,5 +1,5 @@
 /** How a statement ends: as a read, as a write, and within a transaction. */
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { EngineRequest, EngineTransaction } from '../../../../src/engines/engine.ts'
 import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
@@ -12,7 +12,7 @@ import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 const never = new AbortController().signal
 const ALL_FORMATS = 0xff
 const INSERT_MANY = 'INSERT INTO items SELECT generate_series(1, 100000) RETURNING n'
-/** The node does not hold back a result of this size. */
+/** The node keeps a part of this result in a temporary file. */
 const INSERT_LARGE = `${INSERT_MANY}, repeat('x', 200)`
 const request = (sql: string, signal = never): EngineRequest => ({
   sql,
@@ -67,7 +67,9 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     await expect(collect(result)).rejects.toMatchObject({ details: { kind: '22012' } })
   })
 
-  it('commits a write that is done when its reader leaves or aborts', async () => {
+  it('commits a write without room for its rows when its reader leaves or aborts', async () => {
+    vi.stubEnv('TMPDIR', '/dev/null')
+    onTestFinished(() => void vi.unstubAllEnvs())
     await leave(await engine.execute(request(INSERT_LARGE)))
     expect(await count()).toBe('100000')
     const caller = new AbortController()
@@ -78,20 +80,23 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
   })
 
   it('commits a write before its rows are read', async () => {
-    const result = await engine.execute(request(INSERT_MANY))
+    const result = await engine.execute(request(INSERT_LARGE))
     const committed = await count()
     const { rows } = await collect(result)
-    expect([committed, new Set(rows.flat()).size]).toEqual(['100000', 100_000])
+    expect([committed, new Set(rows.map(([n]) => n)).size]).toEqual(['100000', 100_000])
   })
 
-  it.each([10, 1_000])('reports a deferred constraint before rows of %i bytes', async (bytes) => {
-    await server.sql(`CREATE TABLE seats${bytes} (n int UNIQUE INITIALLY DEFERRED)`)
-    const sql = `INSERT INTO seats${bytes} SELECT generate_series(0, 9999) % 9999
+  it.each([10, 1_000, 2_000])(
+    'reports a deferred constraint before rows of %i bytes',
+    async (bytes) => {
+      await server.sql(`CREATE TABLE seats${bytes} (n int UNIQUE INITIALLY DEFERRED)`)
+      const sql = `INSERT INTO seats${bytes} SELECT generate_series(0, 9999) % 9999
       RETURNING repeat('x', ${bytes})`
-    await expect(engine.execute(request(sql)).then(leave)).rejects.toMatchObject({
-      details: { kind: '23505' },
-    })
-  })
+      await expect(engine.execute(request(sql)).then(leave)).rejects.toMatchObject({
+        details: { kind: '23505' },
+      })
+    },
+  )
 
   it('undoes a SELECT that still writes when its reader leaves', async () => {
     await leave(await engine.execute(request('SELECT add(n) FROM generate_series(1, 100000) n')))
@@ -100,8 +105,9 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
 
   it('undoes a write with a late value that cannot be passed on', async () => {
     const sql = `${INSERT_LARGE}, CASE WHEN n < 99000 THEN ARRAY[1] ELSE ARRAY[[1]] END`
-    const result = await engine.execute(request(sql))
-    await expect(collect(result)).rejects.toMatchObject({ details: { kind: 'Conversion' } })
+    await expect(engine.execute(request(sql))).rejects.toMatchObject({
+      details: { kind: 'Conversion' },
+    })
     expect(await count()).toBe('0')
   })
 
