@@ -181,16 +181,14 @@ export class Engine implements PostgresEngine {
     })
     const query = this.#watch.query.bind(this.#watch)
     this.#classifier = new StatementClassifier(
-      (sql, values, isNeeded) =>
-        isNeeded === false
-          ? this.failover.unlessSilent(() => query(sql, values))
-          : query(sql, values),
+      query,
       // Only routing says that it can do without an answer. Verdicts about rights wait for theirs.
       (sql, isNeeded) =>
         isNeeded === false
           ? this.failover.unlessSilent(() => this.#askCode(sql))
           : this.#askCode(sql, isNeeded),
       shareParser(),
+      (ask) => this.failover.unlessSilent(ask),
     )
     this.#types = new TypeCatalog(query)
     this.#verifiers = new RoleVerifiers({

@@ -6,7 +6,7 @@ import { MeshError } from '../../../base/errors.ts'
 import { forbidden } from '../../../query-protocol/core/client-rights.ts'
 import { dependsOnStringSetting } from '../../../sql/lexer.ts'
 import { type Shape, shapeOf } from '../../../sql/postgres-shape.ts'
-import type { Access } from '../../engine.ts'
+import type { Access, UnlessSilent } from '../../engine.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
 import { CodeCatalog, type CodeQuery } from './code-catalog.ts'
@@ -85,9 +85,10 @@ export class StatementClassifier {
     query: CatalogQuery,
     codeQuery: CodeQuery = () => Promise.resolve(null),
     parser: SharedParser = new StatementParser(),
+    unlessSilent?: UnlessSilent,
   ) {
     this.#parser = parser
-    this.#functions = new FunctionCatalog(query)
+    this.#functions = new FunctionCatalog(query, unlessSilent)
     this.#code = new CodeCatalog(codeQuery)
     this.#version = new SharedQuestion({
       ask: () => codeQuery(VERSION_QUERY),
@@ -181,7 +182,7 @@ export class StatementClassifier {
     await this.#code.effectsOf({ functions, tables: [] })
     if (this.#functionsMap !== this.#code.map) this.#functions.forget()
     this.#functionsMap = this.#code.map
-    return await this.#functions.areReads(functions)
+    return (await this.#functions.areReads(functions)) ?? (await this.#code.areReads(functions))
   }
 
   /** Returns the kinds by the parser alone, from a cache. @throws MeshError as `kindsOf` */

@@ -3,6 +3,7 @@
  * not write (CREATE FUNCTION, "IMMUTABLE STABLE VOLATILE").
  */
 import { LruMap } from '../../../base/core/lru-map.ts'
+import type { UnlessSilent } from '../../engine.ts'
 import { HARMLESS_VOLATILE, KNOWN_READS } from './statement-policy.ts'
 
 const ENTRIES_MAX = 4096
@@ -17,24 +18,24 @@ const QUERY = `SELECT asked.name, n.nspname, p.provolatile = 'v'
 export type CatalogQuery = (
   sql: string,
   values: readonly unknown[],
-  /** False if the caller can do without the answer of a silent server. */
-  isNeeded?: boolean,
 ) => Promise<ReadonlyArray<ReadonlyArray<string | null>> | null>
 
 export class FunctionCatalog {
   readonly #query: CatalogQuery
+  readonly #unlessSilent: UnlessSilent
   readonly #known = new LruMap<boolean>(ENTRIES_MAX)
 
-  constructor(query: CatalogQuery) {
+  constructor(query: CatalogQuery, unlessSilent: UnlessSilent = (ask) => ask()) {
+    this.#unlessSilent = unlessSilent
     this.#query = query
   }
 
   /**
    * Whether all these functions only read. A name that the catalog does not know passes: the
    * server refuses it, or it is no function. While the catalog cannot be asked, only the usual
-   * built-in functions pass.
+   * built-in functions pass. Returns null if the server is a replica that has fallen silent.
    */
-  async areReads(names: readonly string[]): Promise<boolean> {
+  async areReads(names: readonly string[]): Promise<boolean | null> {
     const unknown: string[] = []
     for (const name of names) {
       const isRead = this.#known.get(name)
@@ -43,7 +44,11 @@ export class FunctionCatalog {
     }
     if (unknown.length === 0) return true
     const areUsual = unknown.every((name) => KNOWN_READS.has(name.replace(/^pg_catalog\./, '')))
-    const rows = await this.#query(QUERY, [unknown], !areUsual)
+    const answer = await this.#unlessSilent(async () => ({
+      rows: await this.#query(QUERY, [unknown]),
+    }))
+    if (answer === null) return null
+    const { rows } = answer
     // Without the catalog, assume the built-in function, though a user's schema may shadow it.
     if (rows === null) return areUsual
     const writing = new Set(

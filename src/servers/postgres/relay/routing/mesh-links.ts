@@ -188,10 +188,15 @@ export class MeshLinks implements LinkSource {
     this.#deps.handleSettings(settings)
   }
 
-  codeVersion(): Promise<string | null> {
+  async codeVersion(): Promise<string | null> {
     const { inspection, database } = this.#deps
-    const peerId = this.servedBy ?? this.#owner.primary?.peerId ?? inspection.peerId
-    return inspection.postgresClients.codeVersions.at(database, peerId)
+    const at = async (peerId: string): Promise<{ readonly version: string | null }> => ({
+      version: await inspection.postgresClients.codeVersions.at(database, peerId),
+    })
+    const primary = (): string => this.#owner.primary?.peerId ?? inspection.peerId
+    const peerId = this.servedBy ?? primary()
+    const answer = await this.#owner.reads.silence.unlessSilent(peerId, () => at(peerId))
+    return (answer ?? (await at(primary()))).version
   }
 
   refusalOf(access: Access): MeshError | null {

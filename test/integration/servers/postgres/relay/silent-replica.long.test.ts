@@ -10,6 +10,7 @@ import { postgresBin, TestServer } from '../../../../support/processes/postgres.
 
 const READ = 'SELECT inet_server_port() AS port FROM items'
 const FAILS = 'SELECT id / 0 FROM items'
+const PASSWORD = 'a-long-password'
 
 /** Passes TCP connections on to a port, or holds their bytes back. */
 class Line {
@@ -54,6 +55,7 @@ describe.skipIf(postgresBin === null)('a replica', () => {
   beforeAll(async () => {
     primary = await TestServer.create()
     await primary.sql('CREATE TABLE items AS SELECT 1 AS id')
+    await primary.sql('CREATE VIEW locking AS SELECT pg_try_advisory_lock(1)')
     replica = await TestServer.replicaOf(primary)
     line = new Line(replica.port)
     await once(line.listener, 'listening')
@@ -68,6 +70,7 @@ describe.skipIf(postgresBin === null)('a replica', () => {
     let mesh: TestMesh
     let entry: NodeProcess
     let address: string
+    let token: string
 
     beforeAll(async () => {
       mesh = await TestMesh.create()
@@ -75,7 +78,7 @@ describe.skipIf(postgresBin === null)('a replica', () => {
       const start = async (name: string, url: string): Promise<NodeProcess> => {
         const node = await mesh.start(name, {
           seeds: (await mesh.nodes[0]?.ready())?.tcpMultiaddrs ?? [],
-          args: ['--postgres-listen', '127.0.0.1:0'],
+          args: ['--postgres-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0'],
           databaseArgs: ['--db', `shop=${url}`],
         })
         await node.ready()
@@ -90,13 +93,16 @@ describe.skipIf(postgresBin === null)('a replica', () => {
       await mesh.untilAllSee(mesh.nodes)
       entry = place === 'at a peer' ? first : second
       address = await until('the port', async () => (await entry.status()).postgres)
+      await entry.rdb(['users:add', 'mesh'], { stdin: PASSWORD })
+      await entry.rdb(['users:add', 'ann', '--read-only'], { stdin: PASSWORD })
+      token = (await entry.rdb(['tokens:add', 'app', '--read-only'])).stdout.trim()
     })
     afterAll(() => mesh.stop())
 
     type Ask = (sql: string) => Promise<unknown>
 
-    async function logIn(): Promise<Ask> {
-      const client = new pg.Client(`postgres://mesh@${address}/shop`)
+    async function logIn(user = 'mesh'): Promise<Ask> {
+      const client = new pg.Client(`postgres://${user}:${PASSWORD}@${address}/shop`)
       await client.on('error', () => undefined).connect()
       onTestFinished(() => client.end())
       return async (text) =>
@@ -104,8 +110,8 @@ describe.skipIf(postgresBin === null)('a replica', () => {
     }
 
     /** Returns a session that has read at the replica, in a block if `begin` opens one. */
-    async function atReplica(begin?: string): Promise<Ask> {
-      const ask = await logIn()
+    async function atReplica(begin?: string, user?: string): Promise<Ask> {
+      const ask = await logIn(user)
       await until('a read at the replica', async () => {
         if (begin !== undefined) for (const sql of ['ROLLBACK', begin]) await ask(sql)
         return (await ask(READ)) === replica.port
@@ -127,17 +133,37 @@ describe.skipIf(postgresBin === null)('a replica', () => {
         await atReplica(),
         await atReplica(),
       ]
+      const [limited, refused] = [
+        await atReplica(undefined, 'ann'),
+        await atReplica(undefined, 'ann'),
+      ]
+      const http = String((await entry.status()).http).replace(/^http:\/\/|\/$/g, '')
+      const post = async (sql: string): Promise<unknown> => {
+        const response = await fetch(`http://${http}/api/v1/query`, {
+          method: 'POST',
+          headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
+          body: JSON.stringify({ database: 'shop', sql }),
+        })
+        const { rows } = (await response.json()) as { rows?: object[] }
+        return Object.values(rows?.[0] ?? [response.status])[0]
+      }
       line.hold()
+      const refusal = refused('TABLE locking').catch((error: unknown) => error)
       const kept = snapshot(READ).catch((error: unknown) => error)
       const moved = await Promise.all([
         reader(READ),
         block(READ),
         writer('UPDATE items SET id = 1').then(() => writer(READ)),
         logIn().then((ask) => ask(READ)),
-        caller(`${READ} WHERE lower('A') = 'a'`),
+        caller(`${READ} WHERE lower('A') = to_hex(10) AND sind(0) = 0`),
+        limited(`${READ} WHERE cosd(0) = 1`),
+        logIn('ann').then((ask) => ask(READ)),
+        post(READ),
+        post(`${READ} WHERE tand(0) = 0`),
         query(),
       ])
       expect(moved).toEqual(moved.map(() => primary.port))
+      expect(await refusal).toMatchObject({ code: '42501' })
       line.release()
       // The snapshot would be lost if the others had waited for the node to give the replica up.
       expect(await kept).toBe(replica.port)
