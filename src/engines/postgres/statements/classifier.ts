@@ -11,6 +11,7 @@ import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
 import { CodeCatalog, type CodeQuery } from './code-catalog.ts'
 import { Effect, stateShownBy } from './code-map.ts'
+import { NOT_UTF8 } from './foreign-names.ts'
 import { namesIn } from './code-text.ts'
 import type { SharedParser } from './shared-parsers.ts'
 import type { StatementFacts } from './statement-facts.ts'
@@ -179,6 +180,8 @@ export class StatementClassifier {
 
   async #areReads(functions: readonly string[]): Promise<boolean> {
     if (functions.length === 0) return true
+    if (functions.some((name) => name.includes(NOT_UTF8)))
+      return await this.#code.areReads(functions)
     await this.#code.effectsOf({ functions, tables: [] })
     if (this.#functionsMap !== this.#code.map) this.#functions.forget()
     this.#functionsMap = this.#code.map
