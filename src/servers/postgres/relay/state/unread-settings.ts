@@ -22,8 +22,10 @@ export function lastingIn(
   if (kinds === null || kinds[completed]?.step) return null
   if (completed === kinds.length || kinds.length === 1) return completed
   // DISCARD ALL commits at once.
-  if (texts.some((sql) => statementsOf(sql)[0]?.form === 'discard-all')) return null
-  return kinds.slice(0, completed).findLastIndex(endsBlock) + 1
+  const discarded = texts
+    .slice(0, completed)
+    .findLastIndex((sql) => statementsOf(sql)[0]?.form === 'discard-all')
+  return Math.max(discarded, kinds.slice(0, completed).findLastIndex(endsBlock)) + 1
 }
 
 /**
@@ -33,10 +35,14 @@ export function lastingIn(
 export function stepsToRepeat(block: MovableBlock): ReopenedBlock | null {
   if (!block.canMove(null)) return null
   const reopened = block.reopen(FATE_REPORTS.undone, [{ ...WRITE, step: 'commit' }])
-  const [first] = reopened.steps
-  // DISCARD ALL cannot share a query with the startup settings that follow it.
-  if (typeof first === 'string' && statementsOf(first)[0]?.form === 'discard-all')
-    return { ...reopened, steps: [RESET_QUERY] }
   // A text that was not UTF-8 has lost characters.
-  return reopened.steps.some((step) => step.includes('\ufffd')) ? null : reopened
+  if (reopened.steps.some((step) => step.includes('\ufffd'))) return null
+  return { ...reopened, steps: reopened.steps.flatMap(withoutDiscard) }
+}
+
+/** DISCARD ALL cannot share a query with what follows it, such as the startup settings. */
+function withoutDiscard(step: string | Buffer): Array<string | Buffer> {
+  if (typeof step !== 'string') return [step]
+  const discard = statementsOf(step).findLast(({ form }) => form === 'discard-all')
+  return discard === undefined ? [step] : [RESET_QUERY, step.slice(discard.end)]
 }

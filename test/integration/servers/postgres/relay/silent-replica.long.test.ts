@@ -5,6 +5,7 @@ import pg from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../../../src/index.ts'
 import { collect } from '../../../../support/collect.ts'
+import { client as wire } from '../../../../support/postgres-messages.ts'
 import { type NodeProcess, TestMesh, until } from '../../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
 
@@ -105,8 +106,19 @@ describe.skipIf(postgresBin === null)('a replica', () => {
       const client = new pg.Client(`postgres://${user}:${PASSWORD}@${address}/shop`)
       await client.on('error', () => undefined).connect()
       onTestFinished(() => client.end())
+      const runBatch = (texts: string[]): Promise<unknown> =>
+        new Promise((resolve, reject) => {
+          const query = new pg.Query('').on('end', resolve).on('error', reject)
+          const messages = texts.flatMap((sql) => [wire.parse(sql), wire.bind(), wire.execute()])
+          query.submit = ({ stream }) =>
+            void stream.write(Buffer.concat([...messages, wire.sync()]))
+          client.query(query)
+        })
+      // Bars separate the statements of a batch in the extended protocol.
       return async (text) =>
-        (await client.query({ text, rowMode: 'array' })).rows?.[0]?.[0] as unknown
+        text.includes(' | ')
+          ? await runBatch(text.split(' | '))
+          : ((await client.query({ text, rowMode: 'array' })).rows?.[0]?.[0] as unknown)
     }
 
     /** Returns a session that has read at the replica, in a block if `begin` opens one. */
@@ -183,6 +195,8 @@ describe.skipIf(postgresBin === null)('a replica', () => {
       [[`BEGIN READ ONLY; SET app.tenant = 2; COMMIT; SET app.tenant = 3; ${FAILS}`], '2'],
       [['RESET ALL'], ''],
       [['DISCARD ALL'], ''],
+      [['DISCARD ALL | SET app.tenant = 4'], '4'],
+      [[`DISCARD ALL | SET app.tenant = 4 | ${FAILS}`], ''],
     ])('may be lost right after %j', async (statements, tenant) => {
       const ask = await atReplica()
       await until('the loss', async () => {
