@@ -146,3 +146,15 @@ export function textsIn(
   }
   return { named: [...named], run: run.every((sql) => sql !== undefined) ? run : null }
 }
+
+/** Returns the batches up to and with the first that binds a matching named statement. */
+export function batchesUntilBind(messages: Buffer, matches: (name: string) => boolean): Buffer {
+  if (firstBatch(messages).length === messages.length) return messages
+  for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
+    if (messages[at] !== FrontendMessage.bind) continue
+    const name = statementAt(messages, messages.indexOf(0, at + MESSAGE_HEAD_BYTES) + 1)
+    if (name !== '' && matches(name))
+      return messages.subarray(0, at + firstBatch(messages.subarray(at)).length)
+  }
+  return messages
+}

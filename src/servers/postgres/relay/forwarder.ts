@@ -91,7 +91,9 @@ export class Forwarder {
   portionOf(messages: Buffer): Buffer {
     const { isOnReplica, isShared, reset } = this.#parts.link
     if (isShared) return firstBatch(messages, endsBatchOrCopy)
-    return isOnReplica || reset !== null ? firstBatch(messages) : messages
+    return isOnReplica || reset !== null
+      ? firstBatch(messages)
+      : this.#parts.machine.portionOf(messages)
   }
 
   /** Returns the question about stored code that must be answered before the messages, or null. */

@@ -13,6 +13,7 @@ import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import { Batches, type LostBatches, type OwnBatch } from './batches.ts'
 import type { KeptTime } from './blocks/kept-time.ts'
+import { batchesUntilBind } from './client-batches.ts'
 import type { ReopenedBlock } from './failures/client-block.ts'
 import { lostWith } from './failures/lost-work.ts'
 import { ServerErrors } from './failures/server-errors.ts'
@@ -419,6 +420,17 @@ export class RelayMachine {
     this.#statements.handleOwnQuery()
     this.#batches.addOwn(true, finish)
     return new MessageWriter().query(sql).take()
+  }
+
+  /**
+   * Returns the batches up to the first for which a statement has to be prepared again. That may
+   * fail, so later ones must not rely on it yet.
+   */
+  portionOf(messages: Buffer): Buffer {
+    const statements = this.#statements
+    return statements.hasNamed
+      ? batchesUntilBind(messages, (name) => statements.isMissing(name))
+      : messages
   }
 
   /** Returns the client's messages as the server needs them. */

@@ -61,6 +61,10 @@ export class ClientStatements {
     return this.#savedBytes > SAVED_BYTES_MAX
   }
 
+  get hasNamed(): boolean {
+    return this.#savedBytes > 0
+  }
+
   /** Begins to use another connection. */
   attach(prepared: Map<string, PreparedStatement | null>): void {
     this.#prepared = prepared

@@ -24,6 +24,8 @@ export interface TextMarks {
   /** Whether the text shows state that cannot move to another connection. */
   readonly pins: boolean
   readonly listens: boolean
+  /** Whether a block is open after the text; null if it neither begins nor ends one. */
+  readonly leavesBlockOpen: boolean | null
   readonly callsLastval: boolean
   /** Whether the client may learn the number of its server process. */
   readonly asksProcess: boolean
@@ -51,6 +53,7 @@ const NAME_BYTES_MAX = 63
 const wordsOf = (text: string): ReadonlySet<string> => new Set(text.split(' '))
 /** The steps of a transaction, and SHOW. */
 const STEPS = wordsOf('begin start commit end rollback abort savepoint release show')
+const BLOCK_ENDS = wordsOf('commit end rollback abort')
 const READS = wordsOf('select with values table')
 const WRITES = wordsOf('insert update delete merge')
 /** Commands that run no code of their own. Their tags show what they change. */
@@ -86,6 +89,7 @@ export const UNKNOWN_TEXT: TextMarks = {
   changesState: false,
   pins: false,
   listens: false,
+  leavesBlockOpen: null,
   callsLastval: false,
   asksProcess: false,
   hasLocalSet: false,
@@ -155,6 +159,8 @@ function markStatement(
   const isDefault = command === 'set' && (words.at(-1) === 'default' || words.at(-1) === 'local')
   if (isDefault || RESETS.has(command)) marks.mayReset = true
   if (RESETS.has(command) && second === 'all') marks.resetsAll = true
+  if (command === 'begin' || command === 'start') marks.leavesBlockOpen = true
+  if (BLOCK_ENDS.has(command)) marks.leavesBlockOpen = /\b(?:to|and chain)\b/.test(words.join(' '))
   if (command === 'load') marks.hasLastingState = true
   if (command === 'listen') marks.listens = true
   if (command === 'prepare' && second !== 'transaction') marks.pins = true

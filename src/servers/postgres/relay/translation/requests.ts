@@ -20,12 +20,15 @@ import type { Statement } from '../state/client-statements.ts'
 import { typedParse } from '../state/statement-shape.ts'
 import { marksOf, type TextMarks, UNKNOWN_TEXT } from '../state/statement-text.ts'
 import { REFUSED, type PoolerRequests } from '../pooler/pooler-requests.ts'
-import { OWN_STATEMENT, queryTextOf } from './restores.ts'
+import { OWN_STATEMENT, queryTextOf, runOwn } from './restores.ts'
 import type { SessionRecords } from './session-records.ts'
 
 /** The byte in Describe and Close that selects a statement rather than a portal. */
 const OF_STATEMENT = 0x53
 const REFUSED_QUERY = new MessageWriter().query(REFUSED).take()
+const ownBatch = (...sql: string[]): Buffer => sql.reduce(runOwn, new MessageWriter()).sync().take()
+const SAVEPOINT = ownBatch(`SAVEPOINT ${OWN_STATEMENT}`)
+const BACK_TO_SAVEPOINT = ownBatch(`ROLLBACK TO ${OWN_STATEMENT}`, `RELEASE ${OWN_STATEMENT}`)
 
 export interface RequestsDeps {
   readonly link: () => LinkState
@@ -49,6 +52,9 @@ export class Requests {
   #batchStart = -1
   /** Name of the statement in the last Bind. */
   #boundName = ''
+  /** Whether a block is open after the statements sent so far, and before the current batch. */
+  #expectsBlock = false
+  #beginsInBlock = false
   isTerminated = false
   keptTime: KeptTime | null = null
 
@@ -71,6 +77,8 @@ export class Requests {
       if (!this.#session.batches.isOpen) {
         this.#batchStart = at
         before = -1
+        if (this.#session.batches.isQuiet) this.#expectsBlock = this.#deps.isInBlock()
+        this.#beginsInBlock = this.#expectsBlock
       }
       end = messageEnd(messages, at)
       const own = pooler?.before(messages.subarray(at, end)) ?? null
@@ -178,8 +186,8 @@ export class Requests {
   }
 
   /**
-   * Whether the bound statement is prepared again in the middle of its batch. Before the batch, its
-   * error would fail the block ahead of earlier statements, such as SAVEPOINT or COMMIT.
+   * Whether the bound statement is prepared again in the middle of its batch, where it sees the
+   * effects of earlier statements, such as ROLLBACK TO or a change of its table.
    */
   #preparesInPlace(messages: Buffer, at: number): boolean {
     const { batches, statements } = this.#session
@@ -216,14 +224,22 @@ export class Requests {
 
   /** Returns the client's statement, after which the server has the same under that name. */
   #use(name: string, isRun = true): Statement | null | undefined {
-    for (const part of this.#session.checks.provide(name, this.#batchStart < 0, isRun))
-      this.#added.push(part)
-    return this.#session.statements.synced(name)
+    const { batches, checks, statements } = this.#session
+    // A simple query opens no batch, and may have several statements.
+    const mayFollowOthers = batches.statements > 0 || !batches.isOpen
+    // An error must not fail the block ahead of earlier statements, such as SAVEPOINT or COMMIT.
+    const needsSavepoint =
+      this.#beginsInBlock && this.#batchStart >= 0 && mayFollowOthers && statements.isMissing(name)
+    if (needsSavepoint) this.#addBatch(SAVEPOINT)
+    for (const part of checks.provide(name, this.#batchStart < 0, isRun)) this.#added.push(part)
+    if (needsSavepoint) this.#addBatch(BACK_TO_SAVEPOINT)
+    return statements.synced(name)
   }
 
   /** Handles a statement that is about to run. Returns false if it must be refused. */
   #handleRun(marks: TextMarks): boolean {
     const link = this.#deps.link()
+    this.#expectsBlock = marks.leavesBlockOpen ?? this.#expectsBlock
     if (link.isShared) {
       this.#session.tracker.handleSharedText(marks)
       return !marks.pins || this.#deps.mayPin()
@@ -243,9 +259,13 @@ export class Requests {
     if (sql === null) return
     const own = new MessageWriter().closeStatement(OWN_STATEMENT).parse(OWN_STATEMENT, sql, [])
     own.bind(OWN_STATEMENT, []).execute().closeStatement(OWN_STATEMENT).sync()
+    this.#addBatch(own.take())
+  }
+
+  #addBatch(messages: Buffer): void {
     this.#session.statements.handleInserted(this.#session.batches.current)
     this.#session.batches.addOwn(false, () => undefined)
-    this.#added.push(own.take())
+    this.#added.push(messages)
   }
 
   #prepare(message: Buffer, following: Buffer): void {

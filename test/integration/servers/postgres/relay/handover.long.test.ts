@@ -68,6 +68,44 @@ describe.skipIf(postgresBin === null)('a connection that passes to another clien
     expect(await two('SHOW app.tenant')).toBe('two')
   })
 
+  describe.each(['DROP TABLE gone', 'SELECT'])('keeps the order of a batch after %s', (change) => {
+    const run = (sql: string): Buffer[] =>
+      sql === 'a' || sql === 'b'
+        ? [wire.bind({ statement: sql }), wire.execute()]
+        : [wire.parse(sql), wire.bind(), wire.execute()]
+    const batchOf = (text: string): Buffer[] =>
+      text.includes(';') ? [wire.query(text)] : [...text.split(', ').flatMap(run), wire.sync()]
+    const ADD = 'INSERT INTO kept DEFAULT VALUES'
+
+    it.each([
+      ['BEGIN', [`${ADD}, SAVEPOINT s, a`, 'ROLLBACK TO s', 'b']],
+      ['BEGIN', [`${ADD}, COMMIT, b, a`, 'a']],
+      ['BEGIN', [`${ADD}, COMMIT, a, SELECT lastval()`]],
+      ['BEGIN', [`${ADD}; COMMIT; EXECUTE a`]],
+      ['BEGIN', [ADD, 'COMMIT', `${ADD}, a`, 'b']],
+      ['BEGIN', ['SELECT 1 / 0', `${ADD}, b`, 'ROLLBACK', 'b']],
+      ['SELECT', ['BEGIN', `${ADD}, COMMIT, a`, 'b']],
+      ['SELECT', ['BEGIN', 'COMMIT AND CHAIN', `${ADD}, COMMIT, a`, 'b']],
+      ['SELECT', ['BEGIN', `${ADD}, b, a`, 'RELEASE reedbase_own']],
+    ])('%s, then %j', async (first, pipeline) => {
+      async function play(at: number, database: string): Promise<unknown[]> {
+        await server.sql(`DROP TABLE IF EXISTS gone, kept;
+          CREATE TABLE gone (); CREATE TABLE kept (id serial)`)
+        const session = await WireSession.open(at, database)
+        onTestFinished(() => session.close())
+        await session.send(wire.parse('TABLE gone', 'a'), wire.parse('SELECT 1', 'b'), wire.sync())
+        const other = await open()
+        await other(change)
+        await session.require(first)
+        const answers = [await session.send(...pipeline.flatMap(batchOf))]
+        while (answers.length < pipeline.length) answers.push(await session.send())
+        await session.require('COMMIT')
+        return [...answers, await server.sql('TABLE kept')]
+      }
+      expect(await play(port, 'shop')).toEqual(await play(server.port, 'postgres'))
+    })
+  })
+
   describe('runs a prepared statement after a migration as a direct one does', () => {
     const FIND = 'SELECT name FROM t WHERE key = $1'
     const ADD = 'INSERT INTO t (key) VALUES ($1) RETURNING key::text'

@@ -10,6 +10,8 @@ import { collect } from '../../../../support/collect.ts'
 import { freePort } from '../../../../support/processes/free-port.ts'
 import { until } from '../../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
+import { client as wire } from '../../../../support/postgres-messages.ts'
+import { WireSession } from '../../../../support/wire-session.ts'
 
 const PORT = 'SELECT inet_server_port() AS v'
 const SCHEMA = `CREATE TABLE notes AS SELECT 1 AS n, now() AS at;
@@ -195,6 +197,24 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
       expect(await ask(PORT)).toBe(primary.port)
     },
   )
+
+  it('set a savepoint at a replica before a broken prepared statement fails', async () => {
+    const session = await WireSession.open(nodes.get('list')!.port, 'shop')
+    onTestFinished(() => session.close())
+    await session.require('BEGIN READ WRITE; ALTER TABLE notes ADD brief int')
+    await session.send(wire.parse('SELECT brief FROM notes', 'a'), wire.sync())
+    await until('a block at the replica', async () => {
+      await session.require('ROLLBACK')
+      await session.require(
+        'BEGIN /*+ rdb: prefer-remote */ ISOLATION LEVEL REPEATABLE READ READ ONLY',
+      )
+      return (await session.require(PORT))[0] === String(replica.port)
+    })
+    const savepoint = [wire.parse('SAVEPOINT s'), wire.bind(), wire.execute()]
+    const broken = [wire.bind({ statement: 'a' }), wire.execute(), wire.sync()]
+    expect((await session.send(...savepoint, ...broken)).error).toMatch(/^42703/)
+    expect(await session.require('ROLLBACK TO s; SELECT 1')).toEqual(['1'])
+  })
 
   it('warn if a view sees a second now(), and avoid that from then on', async () => {
     const { ask, onReplica, warnings } = await connectTo('list')
