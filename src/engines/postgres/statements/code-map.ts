@@ -48,6 +48,8 @@ export const Effect = {
   commits: 8192,
   /** May take a column's default from a sequence. */
   usesSequence: 16384,
+  /** Reads a `lastval()` that an earlier statement has left. */
+  readsLastval: 32768,
   /** A function that shows a write, or has no body to look at. It must not be declared STABLE. */
   writes: 1 << 20,
 } as const
@@ -95,6 +97,8 @@ const FIELD = /\.\s*"?(\w+)/g
 const OF_SETTINGS = Effect.tiesTransaction | Effect.hidesLocalSetting | Effect.leavesState
 const OTHER_WRITES =
   /\b(?:create(?! or replace function)|alter|drop|grant|revoke|refresh|lock|notify|call|copy|execute|share)\s/i
+/** Code that takes a value from a sequence before any `lastval()` needs no earlier one. */
+const SEQUENCE_USE = /\b(?:(insert|nextval|execute)|lastval)\b/i
 const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
 /** Functions that read relations which the statement names only in a string, or not at all. */
 const READ_ANY = ['table', 'schema', 'database'].flatMap((what) => [
@@ -117,6 +121,8 @@ const PINNING = Effect.runs | Effect.leavesState | Effect.pins
 export class CodeMap {
   readonly #effects = new Map<string, number>()
   readonly #volatile = new Set<string>()
+  /** The code that has a `lastval()` of its own, or of the write that runs it. */
+  readonly #withOwnLastval = new Set<string>()
   /** The effects of operators and casts, which any statement may use without naming them. */
   readonly #unnamed: number
   /** The effects of all names together. */
@@ -169,6 +175,7 @@ export class CodeMap {
       )
         this.#add(key, Effect.tiesTransaction)
       if (code === null) continue
+      if (key.endsWith('!') || SEQUENCE_USE.exec(code)?.[1]) this.#withOwnLastval.add(key)
       for (const setting of settingsIn(code).names) settingNames.add(setting.toLowerCase())
       for (const setting of transactionSettingsIn(code))
         if (setting.includes('.')) localNames.add(setting)
@@ -241,7 +248,10 @@ export class CodeMap {
     const changed = [...users.keys()]
     for (let name = changed.pop(); name !== undefined; name = changed.pop()) {
       const effects = this.#effectsOf(name) & (name.startsWith('.') ? OF_SETTINGS : ~0)
-      for (const user of users.get(name) ?? []) if (this.#add(user, effects)) changed.push(user)
+      for (const user of users.get(name) ?? []) {
+        const passed = this.#withOwnLastval.has(user) ? effects & ~Effect.readsLastval : effects
+        if (this.#add(user, passed)) changed.push(user)
+      }
     }
   }
 
@@ -304,6 +314,7 @@ function keyOf(kind: StoredObject[0], name: string): string {
 
 function builtInEffects(name: string): number {
   if (name === 'insert' || name === 'default') return Effect.usesSequence
+  if (name === 'lastval(') return Effect.readsLastval
   if (NOW.test(name)) return Effect.readsNow
   if (CLOCK.test(name)) return Effect.readsClock
   if (name.endsWith('(') && LASTING_FUNCTIONS.has(name.slice(0, -1))) return PINNING | Effect.lasts

@@ -219,6 +219,14 @@ export class SessionTracker {
     return isEarlier && this.#lastValue !== null ? lastvalAnswer(sql, this.#lastValue) : null
   }
 
+  /** Whether the text, or code behind it, reads a `lastval()` that this connection may lack. */
+  needsLastval({ callsLastval, names }: TextMarks): boolean {
+    if (this.#hasLastValue || this.#lastValue === null) return false
+    const { map } = this.#code
+    if (callsLastval || map === null || (map.all & Effect.readsLastval) === 0) return callsLastval
+    return (map.effectsOf(names) & Effect.readsLastval) !== 0
+  }
+
   /** Returns a statement that brings `lastval()` to this connection; null if none is needed. */
   takeLastval(link: LinkState): string | null {
     if (this.#hasLastValue || this.#lastValue === null) return null

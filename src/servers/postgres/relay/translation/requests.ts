@@ -199,7 +199,7 @@ export class Requests {
     if (firstBatch(rest).length < rest.length) return false
     // The value of `lastval()` can only be brought along before the batch.
     const { named } = textsIn(rest, (name) => statements.find(name)?.sql)
-    return named?.some((sql) => marksOf(sql).callsLastval) === false
+    return named?.some((sql) => this.#session.tracker.needsLastval(marksOf(sql))) === false
   }
 
   /** Syncs the statements that the SQL of a Query or Parse message names. */
@@ -249,7 +249,7 @@ export class Requests {
       return false
     this.#session.tracker.handleText(marks, link)
     link.isProcessKnown ||= marks.asksProcess
-    if (marks.callsLastval && this.#batchStart >= 0)
+    if (this.#batchStart >= 0 && this.#session.tracker.needsLastval(marks))
       this.#runFirst(this.#session.tracker.takeLastval(link))
     return true
   }

@@ -294,6 +294,19 @@ describe.skipIf(postgresBin === null)('a connection that passes to another clien
     expect(await one('SELECT lastval()')).toBe(await server.sql('SELECT max(id) FROM notes'))
   })
 
+  it('brings lastval() along for code that reads it, and for no other', async () => {
+    await server.sql(`CREATE TABLE tickets (id serial);
+      CREATE FUNCTION last_id() RETURNS bigint LANGUAGE sql AS 'SELECT lastval()';
+      CREATE VIEW latest AS SELECT last_id();
+      CREATE FUNCTION draw() RETURNS bigint LANGUAGE sql
+        AS 'INSERT INTO tickets DEFAULT VALUES; SELECT last_id()'`)
+    const [one, two] = [await open(), await open()]
+    const writes = watchWrites()
+    for (const ask of [one, two, one, two]) await ask('SELECT draw()')
+    expect(writes().join()).not.toContain('CREATE SEQUENCE')
+    expect([await one('SELECT last_id()'), await two('TABLE latest')]).toEqual(['3', '4'])
+  })
+
   it('keeps lastval() after the table of a trigger is renamed', async () => {
     await server.sql(touch('INSERT INTO notes DEFAULT VALUES'))
     const [one, two] = [await open(), await open()]
