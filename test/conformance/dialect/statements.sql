@@ -197,6 +197,21 @@ SELECT a.d + '1 month', b.d, (SELECT count(*) FROM days WHERE d > a.d - interval
 SELECT * FROM generate_series(date '2020-02-01' + interval '1 month', date '2020-02-01' + interval '30 days', '1 day')
 SELECT a, json_agg(blanks ORDER BY word) FROM pairs LEFT JOIN blanks ON n > a GROUP BY a
 SELECT to_json(blanks) FROM pairs LEFT JOIN blanks ON n IS NULL FOR UPDATE OF pairs
+SELECT (SELECT date '2024-01-31' + p.i) FROM (VALUES (interval '1 month'), ('30 days')) p (i)
+CREATE TABLE plans (id int PRIMARY KEY, i interval, d date DEFAULT '2024-01-31', due date)
+INSERT INTO plans (id, i) VALUES (1, '1 month'), (2, '30 days'), (3, '720 hours'), (4, NULL)
+SELECT * FROM plans WHERE EXISTS (SELECT 1 FROM plans q WHERE q.d + plans.i < '2024-03-01')
+SELECT id, (SELECT count(*) FROM plans q WHERE q.i = p.i AND q.d + p.i < '2024-03-01') FROM plans p
+SELECT id, (SELECT d + i) FROM plans FOR UPDATE
+SELECT id, n FROM plans, generate_series(d::timestamp, '2024-03-05', i) n
+SELECT p.id, count(q), max((SELECT q.d + q.i)) FROM plans p LEFT JOIN plans q ON q.id > p.id GROUP BY 1
+WITH w AS (SELECT id, d, ARRAY[i] AS a FROM plans) SELECT id, (SELECT d + x) FROM w, LATERAL (SELECT a[1] AS x) l
+SELECT id FROM plans WHERE (d + i, 1) IN (SELECT date '2024-03-01', 1)
+CREATE VIEW dues AS SELECT id, (SELECT d + i) AS due FROM plans
+UPDATE plans SET due = (SELECT d + i)
+MERGE INTO plans p USING plans q ON p.id = q.id WHEN MATCHED THEN UPDATE SET due = (SELECT p.d + p.i + q.i)
+DELETE FROM plans p WHERE EXISTS (SELECT 1 FROM plans q WHERE q.d + p.i < '2024-03-01')
+DROP VIEW dues
 CREATE SEQUENCE shared
 CREATE TABLE twice (a int DEFAULT nextval('shared'), b int DEFAULT nextval('shared'), c int)
 INSERT INTO twice (c) VALUES (1)
@@ -213,4 +228,4 @@ INSERT INTO twice (c) VALUES (1), (2)
 SELECT count(*) FROM (SELECT nextval('shared') AS n) q
 CREATE VIEW locking AS SELECT n FROM blanks FOR UPDATE
 SELECT initcap(word COLLATE "C") FROM blanks
-SELECT (SELECT date '2024-01-31' + p.i) FROM (VALUES (interval '1 month'), ('30 days')) p (i)
+SELECT (SELECT d + i) FROM plans GROUP BY id, d, i

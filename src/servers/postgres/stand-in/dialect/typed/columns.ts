@@ -4,6 +4,7 @@ import { cannotTell, unsupported } from '../schema/draft.ts'
 import { isSameName, isSpellingOf } from '../schema/tables.ts'
 import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { NotPostgres, type Scope, type Source } from './context.ts'
+import { withOwnUnits } from './outer-intervals.ts'
 import { listSql, nameSql } from './sql-text.ts'
 import type { Field } from './types.ts'
 
@@ -79,7 +80,7 @@ export function starOf(node: unknown, scope: Scope): readonly Field[] | null {
   const path = namesOf(fields).slice(0, -1)
   const columns = (path.length === 0 ? scope : findSource(path, scope))?.columns ?? []
   if (columns.length === 0) throw new NotPostgres('*')
-  return columns
+  return columns.map((column) => withOwnUnits(column, scope))
 }
 
 /** @param fields the fields of a `ColumnRef` @throws NotPostgres, SessionError */
@@ -89,22 +90,11 @@ export function columnOf(fields: Fields, from: Scope): Field {
   const table = path.length > 1 ? findSource(path.slice(0, -1), from) : undefined
   const column = path.length > 1 ? findColumn(table?.columns ?? [], name) : unqualified(name, from)
   if (column !== undefined && from.context.isChange === true) checkSpelling(name, column)
-  if (column?.type.name === 'interval' && isOfOuterQuery(column, from))
-    from.context.mayDiffer(
-      "in a subquery, DuckDB can take an outer row's interval of 1 month for another's 30 days",
-      'Compute with the interval outside the subquery, or use a join.',
-    )
-  if (column !== undefined) return column
+  if (column !== undefined) return withOwnUnits(column, from)
   const whole = name === '*' ? table : findSource(path, from)
   if (whole !== undefined) return wholeRow(whole, from)
   if (SYSTEM_COLUMN.test(name)) throw unsupported(`the system column ${name}`, 'Use a key instead.')
   throw new NotPostgres(name)
-}
-
-function isOfOuterQuery(column: Field, from: Scope): boolean {
-  for (let scope: Scope | null = from; scope !== null; scope = scope.outer)
-    if (scope.sources.some(({ columns }) => columns.includes(column))) return scope !== from
-  return false
 }
 
 function unqualified(name: string, from: Scope): Field | undefined {
@@ -125,8 +115,10 @@ export function hasExactly(columns: readonly Field[], name: string): boolean {
   return columns.some((column) => column.name === name)
 }
 
-function wholeRow({ alias, columns, isOptional, witness }: Source, { context }: Scope): Field {
-  if (isOptional === true && witness === undefined) context.witnessed.add(alias)
+function wholeRow(source: Source, from: Scope): Field {
+  const { alias, isOptional, witness } = source
+  const columns = source.columns.map((column) => withOwnUnits(column, from))
+  if (isOptional === true && witness === undefined) from.context.witnessed.add(alias)
   const isUnique = new Set(columns.map(({ name }) => name.toLowerCase())).size === columns.length
   const fields = columns.map(({ name, sql }) => `${nameSql(name)} := ${sql}`)
   const row = isUnique ? `struct_pack(${fields.join(', ')})` : `row(${listSql(columns)})`

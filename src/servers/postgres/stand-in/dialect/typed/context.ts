@@ -76,6 +76,8 @@ export interface Context extends Environment {
   readonly intervals: Map<string, Set<string>>
   /** The aliases in FROM that need an extra column to show whether an outer join found a row. */
   readonly witnessed: Set<string>
+  /** The aliases in FROM whose intervals a subquery reads: see outer-intervals.ts. */
+  readonly correlated: Set<string>
   /** The columns of a new table that hold quotients. */
   readonly quotients: string[]
   /** These record a difference of the kinds `plain`, `unusual`, `rounded` and `remark`. */
@@ -105,6 +107,8 @@ export interface Source {
   readonly isOptional?: boolean
   /** A column that is NULL only where an outer join has found no row. */
   readonly witness?: string | undefined
+  /** A column that differs between rows whose intervals have other units. It is never NULL. */
+  readonly units?: string
   readonly columns: readonly Field[]
 }
 
@@ -116,6 +120,10 @@ export interface Scope {
   readonly columns: readonly Field[]
   /** The queries of WITH. */
   readonly queries: ReadonlyMap<string, Relation['columns']>
+  /** The fields of the `SelectStmt`, if the scope is that of one. */
+  readonly select?: Fields
+  /** Whether the expression is a column that is only compared. */
+  readonly onlyCompares?: boolean
   /** Whether a column means the same to DuckDB without the name of its table. */
   readonly isClear?: ((column: string) => boolean) | undefined
 }

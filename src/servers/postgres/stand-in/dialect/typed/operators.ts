@@ -15,7 +15,13 @@ export function operationOf(fields: Fields, scope: Scope): Value {
   const { lexpr, rexpr } = fields
   const [kind, operator] = [String(fields['kind']).replace('AEXPR_', ''), lastName(fields['name'])]
   if (lexpr === undefined) return apply(operator, [valueOf(rexpr, scope)], context)
-  const left = valueOf(lexpr, scope)
+  const isComparison = kind !== 'NULLIF' && /^[<=>]+$/.test(operator)
+  const operand = (node: unknown): Value =>
+    valueOf(
+      node,
+      isComparison && unwrap(node)[0] === 'ColumnRef' ? { ...scope, onlyCompares: true } : scope,
+    )
+  const left = operand(lexpr)
   const [, inner] = unwrap(rexpr)
   const listed = (field: string): Value[] =>
     listOf(inner[field]).map((each) => valueOf(each, scope))
@@ -32,7 +38,7 @@ export function operationOf(fields: Fields, scope: Scope): Value {
     const texts = [left, ...listed('args')].map((each) => convert(each, TEXT, context))
     return condition(likeSql(operator, ...(texts as [Value, Value, Value])))
   }
-  const right = valueOf(rexpr, scope)
+  const right = operand(rexpr)
   if (kind === 'NULLIF') return nullIf(left, right, context)
   if (kind.startsWith('OP_')) return quantify(operator, kind === 'OP_ANY', [left, right], context)
   const spelled = kind.endsWith('DISTINCT') ? `IS ${kind.replace('_', ' ')} FROM` : operator

@@ -1,10 +1,10 @@
 /** Queries within expressions, and changing the columns of a query. */
 import { severalDimensions } from '../../encoding/input/input-errors.ts'
-import { type Fields, lastName } from '../syntax/syntax-tree.ts'
+import { type Fields, lastName, unwrap } from '../syntax/syntax-tree.ts'
 import { settle } from './casts.ts'
 import { comparable, condition, isRow, operate } from './comparisons.ts'
 
-import { expectOnly, NotPostgres, type Query, type Scope, valueOf } from './context.ts'
+import { expectOnly, innerScope, NotPostgres, type Query, type Scope, valueOf } from './context.ts'
 import { listSql, nameSql } from './sql-text.ts'
 import { arrayOf, type Field, isArray, type Value } from './types.ts'
 
@@ -89,7 +89,9 @@ function quantified(fields: Fields, query: Query, scope: Scope): Value {
   const { context } = scope
   const operator = lastName(fields['operName']) || '='
   const isAny = fields['subLinkType'] === 'ANY_SUBLINK'
-  const value = valueOf(fields['testexpr'], scope)
+  // A row is compared within a subquery.
+  const isInside = unwrap(fields['testexpr'])[0] === 'RowExpr'
+  const value = valueOf(fields['testexpr'], isInside ? innerScope(scope) : scope)
   if (query.columns.length !== (isRow(value) ? value.items.length : 1))
     throw new NotPostgres('a subquery with other columns')
   if (!isRow(value) && !isArray(value.type) && /^[<=>]+$/.test(operator)) {

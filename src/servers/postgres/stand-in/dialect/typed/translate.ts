@@ -77,7 +77,7 @@ export function beginTranslation(
   environment: Environment,
   client: ClientParameters,
   isStored: boolean,
-): readonly [Scope, ReadonlyMap<string, Difference>] {
+): readonly [Scope, Map<string, Difference>] {
   const differences = new Map<string, Difference>()
   const report =
     (kind: Difference['kind']) =>
@@ -92,6 +92,7 @@ export function beginTranslation(
     grouped: new Set(),
     intervals: new Map(),
     witnessed: new Set(),
+    correlated: new Set(),
     quotients: [],
     hasWideColumn: false,
     differs: report('plain'),
@@ -152,8 +153,9 @@ function translateTyped(
   }
   try {
     let draft = writeStatement(statement, scope)
-    // FROM is written before the expressions that turn out to need a witness in it.
-    if (scope.context.witnessed.size > 0) {
+    // FROM is written before the expressions that turn out to need another column in it.
+    if (scope.context.witnessed.size + scope.context.correlated.size > 0) {
+      differences.clear()
       quotients.length = 0
       draft = writeStatement(statement, scope)
     }

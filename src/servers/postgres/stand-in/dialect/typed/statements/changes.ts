@@ -17,7 +17,15 @@ import { conditionOf } from '../expressions.ts'
 import { isVolatile, nameSql, refusalSql } from '../sql-text.ts'
 import { fieldsOf, sqlOf, withColumns } from '../subqueries.ts'
 import type { Field } from '../types.ts'
-import { type From, fromOf, itemOf, relationName, tableOf, withFrom } from './from.ts'
+import {
+  type From,
+  fromOf,
+  itemOf,
+  relationName,
+  tableOf,
+  withFrom,
+  withRowNumbers,
+} from './from.ts'
 import { clauseSql, rowsOf, targetsOf, targetsSql } from './select.ts'
 import { checkSharedDefaults } from './sequence-calls.ts'
 
@@ -46,7 +54,9 @@ export function changeOf(kind: string, fields: Fields, outer: Scope): Query {
   const stored = context.relation(relationName(fields['relation'] as Fields, context))
   checkIdentities(fields, stored, (query) => context.query(query, innerScope(outer)).columns.length)
   if (kind === 'InsertStmt') checkSharedDefaults(fields, stored, context)
-  const [sql, scope] = change(fields, table, innerScope(outer))
+  const target =
+    kind === 'InsertStmt' ? table : withRowNumbers(table, fields['relation'] as Fields, outer)
+  const [sql, scope] = change(fields, target, innerScope(outer))
   const returning = (fields['returningClause'] ?? {}) as Fields
   expectOnly(returning, 'exprs')
   const sqlWith = (list: readonly Field[]): string =>

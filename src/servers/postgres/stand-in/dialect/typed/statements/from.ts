@@ -9,6 +9,7 @@ import { operate } from '../comparisons.ts'
 import {
   type Context,
   expectOnly,
+  innerScope,
   NotPostgres,
   type Relation,
   type Scope,
@@ -17,10 +18,11 @@ import {
   valueOf,
 } from '../context.ts'
 import { conditionOf } from '../expressions.ts'
+import { holdsIntervals } from '../outer-intervals.ts'
 import { listSql, nameSql } from '../sql-text.ts'
 import { settled, sqlOf } from '../subqueries.ts'
 import { schemaName } from '../type-names.ts'
-import { BOOL, castAs, type Field, INT8, type Value } from '../types.ts'
+import { BOOL, castAs, type Field, INT8, TEXT, type Value } from '../types.ts'
 
 export interface From extends Pick<Scope, 'sources' | 'columns'> {
   readonly sql: string
@@ -48,10 +50,46 @@ export function fromOf(items: unknown, start: Scope): readonly [string, Scope] {
 
 /** @param scope has the items before this one, which only LATERAL can see */
 export function itemOf(node: unknown, scope: Scope): From {
+  const item = plainItemOf(node, scope)
+  const [kind, fields] = unwrap(node)
+  if (!needsUnits(item, scope)) return item
+  // A lock must see its table, and a view must not come to depend on all columns.
+  if (kind === 'RangeVar' && (scope.context.isStored || scope.select?.['lockingClause']))
+    return withRowNumbers(item, fields, scope)
+  const texts = castAs(`row(${listSql(item.columns.filter(holdsIntervals))})`, TEXT)
+  return withColumn(item, 'units', texts)
+}
+
+function needsUnits({ sources: [source, other], columns }: From, { context }: Scope): boolean {
+  if (source === undefined || other !== undefined) return false
+  return context.correlated.has(source.alias) && columns.some(holdsIntervals)
+}
+
+/** Tells the intervals of a stored table apart by the numbers of its rows, if that is needed. */
+export function withRowNumbers(table: From, fields: Fields, scope: Scope): From {
+  const [source, { context }] = [table.sources[0] as Source, scope]
+  if (!needsUnits(table, scope) || source.schema === undefined) return table
+  const name = relationName(fields, context)
+  if (!context.relation(name).isTable || findColumn(table.columns, 'rowid')) return table
+  const units = `${'alias' in fields ? nameSql(source.alias) : name}.rowid`
+  return { ...table, sources: [{ ...source, units }] }
+}
+
+/** Adds a column that clients cannot see to an item with one source. */
+function withColumn(item: From, role: 'witness' | 'units', value: Value): From {
+  const source = item.sources[0] as Source
+  const given = [...item.columns, { ...value, name: `${role}_` }]
+  const query = `(SELECT ${listSql(given)} FROM ${item.sql})`
+  const { sql, columns: all } = aliased(query, given, {}, source.alias)
+  const columns = all.slice(0, -1)
+  return { sql, columns, sources: [{ ...source, columns, [role]: all.at(-1)?.sql }] }
+}
+
+function plainItemOf(node: unknown, scope: Scope): From {
   const [kind, fields] = unwrap(node)
   if (kind === 'RangeVar') return tableOf(fields, scope)
   if (kind === 'JoinExpr') return joinOf(fields, scope)
-  if (kind === 'RangeFunction') return functionsOf(fields, scope)
+  if (kind === 'RangeFunction') return functionsOf(fields, innerScope(scope))
   if (kind === 'RangeTableSample') return sampleOf(fields, scope)
   if (kind !== 'RangeSubselect') throw unsupportedSyntax(kind)
   expectOnly(fields, 'lateral subquery alias')
@@ -112,7 +150,7 @@ function aliased(sql: string, given: Relation['columns'], fields: Fields, implie
 
 function sampleOf(fields: Fields, scope: Scope): From {
   expectOnly(fields, 'relation method args repeatable')
-  const [table, method] = [itemOf(fields['relation'], scope), lastName(fields['method'])]
+  const [table, method] = [plainItemOf(fields['relation'], scope), lastName(fields['method'])]
   const number = (node: unknown): number => Number(valueOf(node, scope).constant)
   if (method !== 'bernoulli' && method !== 'system') throw new NotPostgres(method)
   const seed = 'repeatable' in fields ? ` REPEATABLE (${number(fields['repeatable'])})` : ''
@@ -164,14 +202,8 @@ function sideOf(node: unknown, scope: Scope): From {
   const [source, other] = item.sources
   if (source === undefined || other !== undefined || !scope.context.witnessed.has(source.alias))
     return item
-  const { sql, columns: all } = aliased(
-    `(SELECT ${listSql(item.columns)}, true FROM ${item.sql})`,
-    [...item.columns, { name: 'witness_', type: BOOL }],
-    {},
-    source.alias,
-  )
-  const columns = all.slice(0, -1)
-  return { sql, columns, sources: [{ ...source, columns, witness: all.at(-1)?.sql }] }
+  if (source.units === undefined) return withColumn(item, 'witness', { sql: 'true', type: BOOL })
+  return { ...item, sources: [{ ...source, witness: source.units }] }
 }
 
 /** Whether a condition demands `alias.column = …`. */

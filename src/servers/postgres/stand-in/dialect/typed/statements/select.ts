@@ -72,7 +72,7 @@ function plainSelectOf(fields: Fields, outer: Scope): Query {
     fields,
     `${SHARED} distinctClause targetList fromClause whereClause groupClause havingClause windowClause lockingClause`,
   )
-  const [from, whole] = fromOf(fields['fromClause'], innerScope(outer))
+  const [from, whole] = fromOf(fields['fromClause'], { ...innerScope(outer), select: fields })
   const scope = withShortNames(whole, fields)
   const columns = targetsOf(fields['targetList'], scope)
   if (columns.length === 0) {
@@ -100,6 +100,7 @@ function plainSelectOf(fields: Fields, outer: Scope): Query {
   ].join('')
   const isStar = (list: readonly Field[]): boolean =>
     scope.isClear !== undefined &&
+    scope.sources[0]?.units === undefined &&
     !scope.context.isStored &&
     targetsSql(list) === targetsSql(scope.columns)
   const sqlWith = (list: readonly Field[]): string =>
