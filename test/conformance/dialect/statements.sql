@@ -179,6 +179,10 @@ INSERT INTO blanks VALUES (NULL, NULL), (1, 'é     ')
 /* bound */ INSERT INTO blanks VALUES (2, 'abc  ')
 INSERT INTO blanks SELECT 3, unnest(ARRAY['a', 'b    '])
 UPDATE blanks SET word = word || '  '
+CREATE TABLE returned (id serial, n int)
+/* bound */ INSERT INTO returned (n) VALUES ('1') RETURNING n + '2', 'it''s $1 \', '1.50'::numeric, 't'::bool, '\x00ff'::bytea, '{"a": 1}'::jsonb
+/* bound */ UPDATE returned SET n = '2' RETURNING n = ANY('{2,NULL}'), '{"a,b",NULL}'::text[], '{}'::int[], '-Infinity'::float8, '0.1'::float4, '1 mon -2 days 03:00'::interval
+/* bound */ DELETE FROM returned WHERE n = '2' RETURNING '0044-03-15 BC'::date, '12000-01-01'::timestamp, '2020-01-01 10:00+02'::timestamptz, '10:00+02'::timetz
 SELECT to_json(b), a FROM pairs LEFT JOIN blanks b ON b.n IS NULL
 SELECT to_json(blanks), to_json(q) FROM blanks FULL JOIN (SELECT NULL::int AS n) q USING (n)
 SELECT count(q), count(b) FROM blanks b RIGHT JOIN pairs ON b.n = a LEFT JOIN LATERAL (SELECT nullif(a, a)) q ON true

@@ -4,9 +4,10 @@
  */
 import { type QueryValue, TypedValue } from '../../../../../query-protocol/core/query-value.ts'
 import { replaceParameters } from '../../../../../sql/parameters.ts'
+import { sqlString } from '../../../../../sql/quoting.ts'
 import { SERVER_TYPES, typeNamed } from '../../catalog/server-types.ts'
 import { SessionError } from '../../../session-error.ts'
-import { NO_VALUE } from './sql-text.ts'
+import { hasParameter, NO_VALUE } from './sql-text.ts'
 import {
   BOOL,
   castAs,
@@ -88,6 +89,12 @@ export class Parameters {
     return castAs(`$${place}`, type)
   }
 
+  /** Writes the values into a text, for the clauses in which DuckDB takes no parameters. */
+  inlined(text: string): string {
+    if (!hasParameter(text)) return text
+    return replaceParameters(text, 'duckdb', (place) => literalOf(this.#values[Number(place) - 1]))
+  }
+
   /** Numbers the places that the final text uses, and returns their values. */
   finish(text: string): { readonly sql: string; readonly values: readonly QueryValue[] } {
     const values: QueryValue[] = []
@@ -100,4 +107,16 @@ export class Parameters {
     })
     return { sql, values }
   }
+}
+
+/** Writes a value as a constant that DuckDB can cast to the parameter's type. */
+function literalOf(value: unknown, type = ''): string {
+  if (value === null) return 'NULL'
+  if (value instanceof TypedValue)
+    return `CAST(${literalOf(value.value, value.type)} AS ${value.type})`
+  if (value instanceof Uint8Array) return `from_hex('${Buffer.from(value).toString('hex')}')`
+  if (Array.isArray(value)) return `[${value.map((item) => literalOf(item, type)).join(', ')}]`
+  const text = Object.is(value, -0) ? '-0' : String(value)
+  // DuckDB reads no plus sign before a year.
+  return sqlString(/^(?:DATE|TIMESTAMP)/.test(type) ? text.replace(/^\+/, '') : text)
 }

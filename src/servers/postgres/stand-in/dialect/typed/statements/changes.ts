@@ -60,7 +60,7 @@ export function changeOf(kind: string, fields: Fields, outer: Scope): Query {
   const returning = (fields['returningClause'] ?? {}) as Fields
   expectOnly(returning, 'exprs')
   const sqlWith = (list: readonly Field[]): string =>
-    list.length === 0 ? sql : `${sql} RETURNING ${targetsSql(list)}`
+    list.length === 0 ? sql : `${sql} RETURNING ${context.parameters.inlined(targetsSql(list))}`
   return { columns: targetsOf(returning['exprs'], scope), isPlain: true, sqlWith }
 }
 
