@@ -188,6 +188,9 @@ SELECT to_json(blanks), to_json(q) FROM blanks FULL JOIN (SELECT NULL::int AS n)
 SELECT count(q), count(b) FROM blanks b RIGHT JOIN pairs ON b.n = a LEFT JOIN LATERAL (SELECT nullif(a, a)) q ON true
 SELECT upper('éa' COLLATE "C"), lower('ÉA' || word COLLATE "POSIX"), upper(word), word COLLATE "C" ILIKE 'É%' FROM blanks
 SELECT upper(w), upper(w COLLATE "default"), upper(coalesce(NULL, w)) FROM (SELECT trim(word COLLATE "C") AS w FROM blanks) q
+CREATE TABLE spaced (id serial, a varchar(2) DEFAULT 'a    ', b text, c int)
+INSERT INTO spaced (b, c) VALUES ('abc    ', 1), (NULL, NULL)
+ALTER TABLE spaced ALTER b TYPE varchar(4), ALTER c TYPE varchar(2) USING c || '   ', ALTER id TYPE bigint
 SELECT 'a' ~* '[\.-Z]', 'a' ~* '[\t-B]'
 SELECT upper(w || ('é' COLLATE "default")) FROM (SELECT word COLLATE "C" AS w FROM blanks) q
 SELECT t::timestamp, t::timestamptz, t::time FROM unnest('{2020-01-01 10:00:00.1234567,2020-12-31 23:59:59.9999999,2020-01-01 10:00:00.0000025,2020-01-01 10:00:00.5}'::text[]) t

@@ -6,7 +6,7 @@ import { castAs, engineTypeOf, isInteger, type SqlType } from '../typed/types.ts
 import { checkActionOrder } from './action-order.ts'
 import { addColumn, addConstraint, addIdentity, defaultOf, setType } from './definitions.ts'
 import { type Draft, unsupported } from './draft.ts'
-import { assignedSql, type Definition, readExpression, typeOf } from './expressions.ts'
+import { assignedSql, fittedSql, type Definition, readExpression, typeOf } from './expressions.ts'
 import { type ForeignKey, foreignKeysOf } from './foreign-keys.ts'
 import { alterSequence, columnOf, dropSequenceOf, fitSequence, readOptions } from './sequences.ts'
 import { findToken, itemEnd, startOf, usesColumn, withColumnRenamed } from './source.ts'
@@ -212,6 +212,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
       assignedSql(definition, value, column) ??
       (using <= end ? text.changedFrom(using + 1, end) : stored)
     if (converted !== stored) column.source = `(${converted})`
+    column.source &&= fittedSql(column.source, column)
     // PostgreSQL casts the default from the old type. DuckDB would read its text as the new one.
     const isRecast =
       old.name !== typeOf(column).name &&

@@ -8,6 +8,7 @@ import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { type Draft, unsupported } from './draft.ts'
 import {
   assignedSql,
+  fittedSql,
   type Definition,
   expressionSql,
   noteType,
@@ -172,7 +173,10 @@ export function defaultOf(
     isNow && !/^(?:var|text|char)/i.test(type)
       ? null
       : assignedSql(definition, readExpression(definition, node), column)
-  if (translated !== null) return translated
+  // Frameworks compare a default with their own, so only a constant that is too long is changed.
+  const [, spaced = ''] = /^'((?:[^']|'')* )'$/.exec(translated ?? '') ?? []
+  const isLong = Array.from(spaced.replaceAll("''", "'")).length > (declared?.size ?? Infinity)
+  if (translated !== null) return isLong ? fittedSql(translated, column) : translated
   const isArrayText = /(?:\]|\barray)$/i.test(type) && /^'\{.*\}'$/s.test(value)
   return isArrayText ? `'${toListText(value.slice(1, -1))}'` : value
 }

@@ -2,12 +2,12 @@
 import { asQuotient } from '../typed/stored-quotients.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
 import { nameParts, type StatementText } from '../syntax/statement-text.ts'
-import { assign, convert, settle } from '../typed/casts.ts'
+import { assign, convert, settle, withoutSurplusSpaces } from '../typed/casts.ts'
 import { type Environment, innerScope, NotPostgres, type Scope, valueOf } from '../typed/context.ts'
 import { nameSql } from '../typed/sql-text.ts'
 import { beginTranslation, refusalOf } from '../typed/translate.ts'
 import { typeOfName } from '../typed/type-names.ts'
-import { BOOL, castAs, type SqlType, typeOfColumn, type Value } from '../typed/types.ts'
+import { BOOL, castAs, type SqlType, TEXT, typeOfColumn, type Value } from '../typed/types.ts'
 import type { Draft } from './draft.ts'
 import { type Column, isSameTable, nameOf, type Table } from './tables.ts'
 
@@ -112,4 +112,11 @@ export function assignedSql(
   const isPlain =
     constant === null || isPlainNumber || assigned.sql === castAs(sql, assigned.type).sql
   return isPlain ? sql : assigned.sql
+}
+
+/** Cuts the spaces that do not fit into a column of the type `varchar(n)` or `char(n)`. */
+export function fittedSql(sql: string, { declared }: Column): string {
+  if (declared?.size === undefined || declared.isArray || !declared.name.endsWith('char'))
+    return sql
+  return withoutSurplusSpaces(castAs(sql, TEXT), declared.size).sql
 }

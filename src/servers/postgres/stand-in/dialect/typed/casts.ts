@@ -184,7 +184,7 @@ export function assign(value: Value, column: SqlType, context: Context): Value {
 }
 
 /** PostgreSQL cuts a text that is too long for its column, if only spaces are lost. */
-function withoutSurplusSpaces(value: Value, length: number): Value {
+export function withoutSurplusSpaces(value: Value, length: number): Value {
   const { sql, type, constant } = value
   if (constant === null || constant?.endsWith(' ') === false) return value
   if ((type.checkedLength ?? Infinity) <= length) return value
