@@ -196,6 +196,12 @@ SELECT upper(w || ('é' COLLATE "default")) FROM (SELECT word COLLATE "C" AS w F
 SELECT t::timestamp, t::timestamptz, t::time FROM unnest('{2020-01-01 10:00:00.1234567,2020-12-31 23:59:59.9999999,2020-01-01 10:00:00.0000025,2020-01-01 10:00:00.5}'::text[]) t
 SELECT n, width_bucket(n, 0, 3000000000000000000, 3), width_bucket(-n, 0, -3000000000000000000, 3) FROM (VALUES (999999999999999999.9), (1000000000000000000)) v (n)
 SELECT i, c, width_bucket(i / 100::float8, 0.1, 0.7, c), width_bucket(i / 100::float8, 0.9, 0, c) FROM generate_series(0, 90) i, generate_series(1, 12) c
+CREATE TABLE letters (c text COLLATE "C", t text, big text GENERATED ALWAYS AS (upper(c)) STORED)
+INSERT INTO letters (c, t) SELECT w, w FROM unnest('{éa bÉc,É,ς,σ,Σ,K,k,ſ,ᾼ,x%,-,],\\,""}'::text[]) w
+ALTER TABLE letters ADD UNIQUE (t)
+SELECT t, upper(c), initcap(c), upper(c COLLATE "default"), c ~ '^\w', c ~* 'é|k', c ~* '[[:upper:]]', regexp_replace(c, '\W', '', 'g') FROM letters
+SELECT t, c ILIKE 'é%' ESCAPE '!', c NOT ILIKE 'xX%' ESCAPE 'X', c ILIKE '\' ESCAPE 'X', c ILIKE 'XXX%' ESCAPE 'X', t ILIKE 'é%' ESCAPE '!' FROM letters
+SELECT t, t ~* 'Σ', t ~* 'ς', t ~* 's|ᾳ|\u00e9', t ~* '^[^a-z]', t ~* '[k-]', t ~* '[]k]', t ~* '[Α-Ω]', t ~* '[\u03b1-\uffff]' FROM letters
 SELECT i / n, interval '1 month' / n, interval '30 days' / n FROM unnest('{1 month,30 days,720 hours,1 mon -30 days}'::interval[]) i, generate_series(1, 7) n
 CREATE TABLE days AS SELECT timestamptz '2020-03-07 12:00' + n * interval '1 day' AS d FROM generate_series(0, 40) n
 SELECT d::date + interval '1 month', d::date + interval '30 days', max(d + '1 day'), max(d + '24 hours') FROM days GROUP BY 1, d::date + interval '30 days'
@@ -234,5 +240,4 @@ COMMIT
 INSERT INTO twice (c) VALUES (1), (2)
 SELECT count(*) FROM (SELECT nextval('shared') AS n) q
 CREATE VIEW locking AS SELECT n FROM blanks FOR UPDATE
-SELECT initcap(word COLLATE "C") FROM blanks
 SELECT (SELECT d + i) FROM plans GROUP BY id, d, i

@@ -182,8 +182,12 @@ export class ColumnTypes {
     const definition = isOlder ? undefined : definitionDigest(sql)
     const relation: KnownRelation = {
       columns: fields.map((each, at) => {
-        const { declared, isQuotient = quotients.includes(at + 1) } = noted.get(each.name) ?? {}
-        const type = typeOfColumn(each.sqlType, declared)
+        const {
+          declared,
+          hasAsciiCase,
+          isQuotient = quotients.includes(at + 1),
+        } = noted.get(each.name) ?? {}
+        const type = { ...typeOfColumn(each.sqlType, declared), hasAsciiCase }
         return {
           name: each.name,
           type: isQuotient ? asQuotient(type) : type,

@@ -60,6 +60,7 @@ export function setType(definition: Definition, column: Column, type: Fields, la
     throw unsupported(`the type ${name}`, 'Use text, json or several columns instead.')
   column.type = text.changedFrom(startOf(text, type), last)
   column.isQuotient = undefined
+  column.hasAsciiCase = undefined
   column.declared = undefined as Column['declared']
   if (isEnum) column.declared = { ...named, isArray }
   else if (RECORDED_TYPES.has(name)) column.declared = { name, size, isArray }
@@ -120,7 +121,7 @@ export function addColumn(definition: Definition, fields: Fields): Fields[] {
     Math.min(itemEnd(text, start), ...starts.filter((at) => at > start).map((at) => at - 1))
   const type = fields['typeName'] as Fields
   setType(definition, column, type, endOf(startOf(text, type)))
-  if (collation !== undefined) column.type += collationOf(collation)
+  if (collation !== undefined) setCollation(column, collation)
   if (Object.hasOwn(SERIALS, namesOf(type['names']).join('.'))) numberColumn(draft, table, column)
   const constraints: Array<Record<string, unknown>> = []
   for (const clause of clauses) {
@@ -182,11 +183,10 @@ export function defaultOf(
 }
 
 /** DuckDB compares texts by their bytes, unless a column has one of its own collations. */
-function collationOf(clause: Fields): string {
+function setCollation(column: Column, clause: Fields): void {
   const name = namesOf(clause['collname']).join('.').replace('pg_catalog.', '')
-  return ['C', 'POSIX', 'default', 'ucs_basic'].includes(name)
-    ? ''
-    : ` COLLATE ${sqlIdentifier(name)}`
+  if (['C', 'POSIX', 'ucs_basic'].includes(name)) column.hasAsciiCase = true
+  else if (name !== 'default') column.type += ` COLLATE ${sqlIdentifier(name)}`
 }
 
 export function addIdentity({ draft, table }: Definition, column: Column, clause: Fields): void {

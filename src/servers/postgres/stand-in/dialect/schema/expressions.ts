@@ -47,7 +47,7 @@ function attempt<T>({ draft, table, session }: Definition, work: (scope: Scope) 
   const columns = table.columns.map((each) => ({
     name: each.name,
     sql: nameSql(each.name),
-    type: typeOf(each),
+    type: { ...typeOf(each), hasAsciiCase: each.hasAsciiCase },
     quoted: table.quoted,
   }))
   try {

@@ -117,14 +117,16 @@ export function storedComment(table: Table): string | null {
     comment: table.comment,
     columns: table.columns
       .filter(
-        ({ declared, sequence, isQuotient }) => (declared ?? sequence ?? isQuotient) !== undefined,
+        (each) =>
+          (each.declared ?? each.sequence ?? each.isQuotient ?? each.hasAsciiCase) !== undefined,
       )
-      .map(({ name, declared, sequence, identity, isQuotient }) => ({
+      .map(({ name, declared, sequence, identity, isQuotient, hasAsciiCase }) => ({
         name,
         declared,
         sequence,
         identity,
         isQuotient,
+        hasAsciiCase,
       })),
     constraints: table.constraints.filter((constraint) => !isDerived(table, constraint)),
     indexes: table.indexes.filter(

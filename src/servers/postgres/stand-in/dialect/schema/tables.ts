@@ -50,6 +50,8 @@ export interface ColumnNotes {
   identity?: string | undefined
   /** The column is a `numeric` that a DOUBLE approximates. */
   isQuotient?: boolean | undefined
+  /** The column has the collation "C", in which only ASCII has letters. */
+  hasAsciiCase?: true | undefined
 }
 
 export interface Column extends ColumnNotes {

@@ -40,7 +40,6 @@ const NO_CLAUSES: Clauses = {
 /** DuckDB's function of the same name has another kind of result. */
 const UNRELATED =
   /^(?:regexp_matches|json_each|json_object|like_escape|encode|decode|format|pg_typeof)$/
-const FINDS_LETTERS = /^(?:initcap|!?~\*)$/
 /** These functions compare the items of arrays. */
 const COMPARES_ITEMS = /^(?:@>|<@|&&|array_position)$/
 
@@ -65,8 +64,6 @@ export function apply(
       ? { args: given.map((each) => settle(each, context)), result: { name: 'foreign' } }
       : instantiate(signature, given, context)
   const hasAsciiCase = commonAsciiCase(given.map(({ type }) => type))
-  if (hasAsciiCase === true && FINDS_LETTERS.test(name))
-    context.mayDiffer(`${name} also finds letters beyond ASCII under the collation "C" in DuckDB`)
   const operands = /^[-+*/]$/.test(name)
     ? args.map((each) => apartFromTwins(each, result, context))
     : args

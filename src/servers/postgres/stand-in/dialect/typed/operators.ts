@@ -6,7 +6,7 @@ import { condition, isAmong, operate, quantify } from './comparisons.ts'
 import { type Context, expectOnly, type Scope, valueOf } from './context.ts'
 import { likeSql } from './functions/patterns.ts'
 import { bound, mayRepeat } from './sql-text.ts'
-import { FLOAT8, isFloat, isInteger, TEXT, type Value } from './types.ts'
+import { commonAsciiCase, FLOAT8, isFloat, isInteger, TEXT, type Value } from './types.ts'
 
 /** @param fields the fields of an `A_Expr` */
 export function operationOf(fields: Fields, scope: Scope): Value {
@@ -35,8 +35,10 @@ export function operationOf(fields: Fields, scope: Scope): Value {
     lastName(inner['funcname']) === 'like_escape' &&
     left.type.name !== 'bytea'
   ) {
-    const texts = [left, ...listed('args')].map((each) => convert(each, TEXT, context))
-    return condition(likeSql(operator, ...(texts as [Value, Value, Value])))
+    const given = [left, ...listed('args')]
+    const hasAsciiCase = commonAsciiCase(given.map(({ type }) => type)) === true
+    const texts = given.map((each) => convert(each, TEXT, context))
+    return condition(likeSql(operator, hasAsciiCase, ...(texts as [Value, Value, Value])))
   }
   const right = operand(rexpr)
   if (kind === 'NULLIF') return nullIf(left, right, context)

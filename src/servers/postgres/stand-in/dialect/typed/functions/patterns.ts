@@ -9,7 +9,25 @@ import { type Call, constantIn, type Rules } from './rule.ts'
 import { ASCII_LOWER } from './texts.ts'
 
 /** Writes the operator `~~` or one of its three relatives. */
-export function likeSql(operator: string, text: Value, pattern: Value, escape?: Value): string {
+export function likeSql(
+  operator: string,
+  hasAsciiCase: boolean,
+  text: Value,
+  pattern: Value,
+  escape?: Value,
+): string {
+  if (hasAsciiCase && operator.endsWith('*')) {
+    const lower = (value: Value): Value => ({ ...value, sql: fill(ASCII_LOWER, value.sql) })
+    if (escape === undefined || /^[^a-z]?$/i.test(escape.constant ?? 'a'))
+      return likeSql(operator.slice(0, -1), false, lower(text), lower(pattern), escape)
+    // The escape may be a letter, whose case counts. No text of PostgreSQL has a NUL.
+    const template = String.raw`CASE WHEN $2 = '\' THEN $1 WHEN $2 = '' THEN replace($1, '\', '\\') ELSE
+      replace(replace(replace(replace(replace($1, $2 || $2, chr(0)), $2 || '\', '\'), '\', '\\'), $2, '\'), chr(0), '\' || $2) END`
+    return likeSql(operator, true, text, {
+      sql: fill(template, pattern.sql, escape.sql),
+      type: TEXT,
+    })
+  }
   const keyword = `${operator.startsWith('!') ? 'NOT ' : ''}${operator.endsWith('*') ? 'I' : ''}LIKE`
   // DuckDB is faster without ESCAPE.
   const isPlain = escape === undefined && pattern.constant?.includes('\\') === false
@@ -23,9 +41,7 @@ function like({ name, args: [text, pattern], context, hasAsciiCase }: Call): str
       'a backslash in LIKE escapes the next character, as in PostgreSQL; DuckDB matches it',
       DIALECT_HINT,
     )
-  if (!hasAsciiCase || !name.endsWith('*')) return likeSql(name, text, pattern)
-  const lower = (value: Value): Value => ({ ...value, sql: fill(ASCII_LOWER, value.sql) })
-  return likeSql(name.slice(0, -1), lower(text), lower(pattern))
+  return likeSql(name, hasAsciiCase, text, pattern)
 }
 
 function checkBoundaries({ constant }: Value, context: Context): void {
@@ -33,9 +49,9 @@ function checkBoundaries({ constant }: Value, context: Context): void {
     context.differs('DuckDB reads \\b as the edge of a word, and PostgreSQL as a backspace')
 }
 
-function matches({ name, args: [text, pattern], context }: Call): string {
+function matches({ name, args: [text, pattern], context, hasAsciiCase }: Call): string {
   const [ignoresCase, { constant }] = [name.endsWith('*'), pattern]
-  const regex = typeof constant === 'string' ? regexOf(constant, ignoresCase) : null
+  const regex = typeof constant === 'string' ? regexOf(constant, ignoresCase, hasAsciiCase) : null
   checkBoundaries(pattern, context)
   if (constant !== null && regex === null)
     context.mayDiffer('DuckDB reads this regular expression by the rules of RE2')
@@ -60,7 +76,10 @@ function searchOf(call: Call, flagsAt: number, isRepeated = false): Search | nul
     given ? constantIn(call, given) : '',
   ]
   if (pattern === null || flags === null || !/^[gi]*$/.test(flags)) return null
-  const [regex, isGlobal] = [regexOf(pattern, flags.includes('i')), flags.includes('g')]
+  const [regex, isGlobal] = [
+    regexOf(pattern, flags.includes('i'), call.hasAsciiCase),
+    flags.includes('g'),
+  ]
   if (regex?.hasSameExtent !== true) return null
   return (isGlobal || isRepeated) && mayMatchNothing(pattern) ? null : { ...regex, isGlobal }
 }

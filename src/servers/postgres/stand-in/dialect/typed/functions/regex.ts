@@ -1,4 +1,11 @@
 /** Translates PostgreSQL's regular expressions for RE2, which DuckDB uses. */
+import { otherCases } from './letter-cases.ts'
+
+interface Letters {
+  readonly ignoresCase: boolean
+  /** Whether only ASCII has letters, as under the collation "C". */
+  readonly isAscii: boolean
+}
 
 export interface Regex {
   readonly source: string
@@ -41,16 +48,52 @@ function character(token: string): string | null {
   return Array.from(token).length === 1 ? token : null
 }
 
-function translated(token: string): string | null {
+function classOf(token: string, { ignoresCase, isAscii }: Letters): string | undefined {
+  const name = ignoresCase && /^\[:(?:upp|low)er:\]$/.test(token) ? '[:alpha:]' : token
+  if (!isAscii || !(name in CLASSES)) return CLASSES[name]
+  return name === '\\s' ? '[:space:]' : name
+}
+
+const CONTROLS: Readonly<Record<string, number>> = { a: 7, t: 9, n: 10, v: 11, f: 12, r: 13 }
+
+function codeOf(token: string): number {
+  if (token.startsWith('\\u')) return Number.parseInt(token.slice(2), 16)
+  if (token.startsWith('\\')) return CONTROLS[token.slice(1)] ?? token.charCodeAt(1)
+  return token.codePointAt(0) ?? 0
+}
+
+/** Returns the letters that the items of a bracket match only because case is ignored. */
+function otherCasesIn(items: readonly string[], { ignoresCase, isAscii }: Letters): string {
+  let others = ''
+  for (let at = 0; ignoresCase && at < items.length; at++) {
+    const first = items[at] as string
+    if (first in CLASSES) continue
+    if (items[at + 1] === '-' && at + 2 < items.length) at += 2
+    others += otherCases(
+      codeOf(first),
+      Math.min(codeOf(items[at] as string), isAscii ? 127 : Infinity),
+    )
+  }
+  return others
+}
+
+function translated(token: string, letters: Letters): string | null {
   if (token === '(?:' || token === '\\A' || QUANTIFIER.test(token)) return token
   if (token === '\\Z') return '\\z'
   if (/^\\[dws]$/i.test(token))
-    return `[${token === token.toLowerCase() ? '' : '^'}${CLASSES[token.toLowerCase()]}]`
-  if (!token.startsWith('[')) return character(token)
-  const items = (token.slice(1, -1).match(CLASS_ITEM) ?? []).map(
-    (item) => CLASSES[item] ?? character(item),
-  )
-  return items.includes(null) ? null : `[${items.join('')}]`
+    return `[${token === token.toLowerCase() ? '' : '^'}${classOf(token.toLowerCase(), letters)}]`
+  if (!token.startsWith('[')) {
+    const own = character(token)
+    const others = own === null ? '' : otherCasesIn([token], letters)
+    return others === '' ? own : `[${own}${others}]`
+  }
+  const start = token.startsWith('[^') ? '[^' : '['
+  const written = token.slice(start.length, -1).match(CLASS_ITEM) ?? []
+  const items = written.map((item) => classOf(item, letters) ?? character(item))
+  if (items.includes(null)) return null
+  // A hyphen at the end must not begin a range with the added letters.
+  if (items.at(-1) === '-') items.splice(-1, 1, '\\-')
+  return `${start}${items.join('')}${otherCasesIn(written, letters)}]`
 }
 
 /** Whether no two branches, and no two counts of a group, can match at one place. */
@@ -70,13 +113,17 @@ function isUnambiguous(tokens: readonly string[]): boolean {
 }
 
 /** Returns null for a pattern with anything that RE2 lacks or reads otherwise. */
-export function regexOf(pattern: string, ignoresCase: boolean): Regex | null {
-  if (pattern.startsWith('(?i)')) return regexOf(pattern.slice(4), true)
+export function regexOf(pattern: string, ignoresCase: boolean, isAscii: boolean): Regex | null {
+  if (pattern.startsWith('(?i)')) return regexOf(pattern.slice(4), true, isAscii)
   const tokens: readonly string[] = pattern.match(TOKEN) ?? []
-  const parts = tokens.map(translated)
+  const parts = tokens.map((token) => translated(token, { ignoresCase, isAscii }))
   if (parts.includes(null) || pattern.startsWith('***')) return null
+  // In a branch, RE2 widens [sS] and [kK] by `ſ` and the Kelvin sign. No text has a surrogate.
+  const exact = tokens.includes('|')
+    ? parts.map((part) => part?.replace(/^\[(ss|kk)\]$/i, '[$1\\x{d800}]'))
+    : parts
   return {
-    source: `(?s${ignoresCase ? 'i' : ''})${parts.join('')}`,
+    source: `(?s)${exact.join('')}`,
     groups: tokens.filter((token) => token === '(').length,
     hasSameExtent: isUnambiguous(tokens),
   }

@@ -65,6 +65,8 @@ const UPPER = "replace(upper(replace($1, 'ß', chr(0))), chr(0), 'ß')"
 const ALPHABET = 'abcdefghijklmnopqrstuvwxyz'
 const ASCII_UPPER = `translate($1, '${ALPHABET}', '${ALPHABET.toUpperCase()}')`
 export const ASCII_LOWER = `translate($1, '${ALPHABET.toUpperCase()}', '${ALPHABET}')`
+const ASCII_CAPITALIZED = `list_aggregate(list_transform(regexp_extract_all($1, '(?s)[[:alnum:]]+|.|^$'),
+  lambda word_: if(unicode(word_) > 127, word_, upper(left(word_, 1)) || lower(substr(word_, 2)))), 'string_agg', '')`
 
 export const TEXT_RULES: Rules = {
   '|| (text,text|bytea,bytea)': SAME,
@@ -80,7 +82,8 @@ export const TEXT_RULES: Rules = {
   'position (text,text)': 'strpos($1, $2)',
   lower: ({ args, hasAsciiCase }) => fill(hasAsciiCase ? ASCII_LOWER : 'lower($1)', args[0].sql),
   upper: ({ args, hasAsciiCase }) => fill(hasAsciiCase ? ASCII_UPPER : UPPER, args[0].sql),
-  initcap: CAPITALIZED,
+  initcap: ({ args, hasAsciiCase }) =>
+    fill(hasAsciiCase ? ASCII_CAPITALIZED : CAPITALIZED, args[0].sql),
   // DuckDB keeps a letter and its accents together.
   reverse: "list_aggregate(list_reverse(string_split($1, '')), 'string_agg', '')",
   'substr substring (text,int4.*)': substring,
