@@ -75,6 +75,25 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
       expect((await judge.port.ask('INSERT INTO t (c) VALUES (0)')).code).toBe('23514')
     }))
 
+  it('describes the texts of results as PostgreSQL does', () =>
+    withJudge(server, async (judge) => {
+      await judge.prepare(
+        'CREATE TABLE t (id serial, v varchar(3), w varchar(5), c char(2), x text)',
+      )
+      for (const sql of [
+        "INSERT INTO t VALUES (1, 'a', 'b', 'cc', 'd') RETURNING *",
+        'SELECT v::text, v::varchar, x::varchar(2), v || w, upper(v), lag(v) OVER (), (SELECT w) FROM t',
+        "SELECT coalesce(v, v), coalesce(v, w), coalesce('long', v), coalesce(x, v), nullif(v, '') FROM t",
+        'SELECT CASE WHEN id > 0 THEN v END, CASE WHEN id > 0 THEN v ELSE x END, greatest(v, w) FROM t',
+        "SELECT max(v), string_agg(v, ',') FROM t",
+        'SELECT v, v, v, NULL FROM t UNION SELECT v, w, x, v FROM t',
+        "/* bound */ WITH q AS (TABLE t) SELECT * FROM q JOIN t USING (v) WHERE v = 'a'",
+      ])
+        expect
+          .soft((await judge.port.require(sql)).columns, sql)
+          .toEqual((await judge.postgres.require(sql)).columns)
+    }))
+
   it('warns where it runs what PostgreSQL would refuse', () =>
     withJudge(server, async ({ port }) => {
       await port.require(`CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY, n int, v text);

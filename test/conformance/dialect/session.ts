@@ -4,7 +4,11 @@ import pg from 'pg'
 export type Row = ReadonlyArray<string | null>
 
 export interface Result {
-  readonly columns: ReadonlyArray<{ readonly name: string; readonly typeId: number }>
+  readonly columns: ReadonlyArray<{
+    readonly name: string
+    readonly typeId: number
+    readonly modifier?: number
+  }>
   readonly rows: readonly Row[]
   /** The count in the command tag. */
   readonly count: number | null
@@ -71,7 +75,11 @@ export class Session {
         rowMode: 'array',
       })
       const { fields, rows, rowCount } = [results].flat().at(-1) ?? results
-      const columns = fields.map(({ name, dataTypeID }) => ({ name, typeId: dataTypeID }))
+      const columns = fields.map(({ name, dataTypeID, dataTypeModifier }) => ({
+        name,
+        typeId: dataTypeID,
+        modifier: dataTypeModifier,
+      }))
       return { columns, rows, count: rowCount, warnings: this.#warnings }
     } catch (error) {
       if (!(error instanceof pg.DatabaseError)) throw new Error(text, { cause: error })

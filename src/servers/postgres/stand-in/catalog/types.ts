@@ -24,7 +24,7 @@ export interface StatementPlan {
   /** A change of tables that takes several of DuckDB's statements, which `SchemaWork` runs. */
   readonly change?: SchemaStatement
   /** The parameters and results of a statement that was translated by its types. */
-  readonly typed?: Pick<Translation, 'values' | 'typeIds' | 'quotients' | 'areJsonb'>
+  readonly typed?: Omit<Translation, 'sql' | 'warnings'>
   /** The client's statement with the schemas of its names. Absent if it needs none. */
   readonly resolved?: { readonly sql: string; readonly values: readonly QueryValue[] | null }
   /** A statement of DuckDB that must follow. */

@@ -327,12 +327,12 @@ export class Planner {
       facts,
       request,
     )
-    const { warnings, values, typeIds, quotients, areJsonb } = translation
-    if (translation.sql === null) {
+    const { warnings, sql: translated, ...typed } = translation
+    if (translated === null) {
       const plan = await respell()
       return { ...plan, sql: plan.sql + marks, warnings }
     }
-    const written = withClientComments(translation.sql, sql) + marks
+    const written = withClientComments(translated, sql) + marks
     const originOf = originByToken(written, sql)
     const draws = drawsOf(parsed, tables ?? new Map(), request.values ?? [])
     return {
@@ -340,7 +340,7 @@ export class Planner {
       sql: written,
       originOf,
       warnings,
-      typed: { values, typeIds, quotients, areJsonb },
+      typed,
       draws,
     }
   }

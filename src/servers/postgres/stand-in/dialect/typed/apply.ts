@@ -81,7 +81,14 @@ export function apply(
   if (value === null)
     return unchecked(signature?.isSet ? { ...call, result: { name: 'foreign' } } : call)
   const isText = itemOf(value.type).name === 'text'
-  const type = { ...value.type, size: undefined, hasAsciiCase: isText ? hasAsciiCase : undefined }
+  const type = {
+    ...value.type,
+    ...(signature?.result === 'text' &&
+      value.type.declared === 'varchar' && { declared: undefined }),
+    size: undefined,
+    checkedLength: undefined,
+    hasAsciiCase: isText ? hasAsciiCase : undefined,
+  }
   return { ...value, type, isSet: signature?.isSet === true }
 }
 

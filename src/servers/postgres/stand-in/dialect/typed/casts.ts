@@ -242,10 +242,16 @@ export function unify(values: readonly Value[], context: Context): Value[] {
   }
   const hasOtherText = types.some((type) => type.hasOtherText)
   const hasAsciiCase = commonAsciiCase(types)
+  // The first text decides between `text` and `varchar`. A length holds only if all have it.
+  const [size, ...others] = new Set(values.map(({ type }) => type.size ?? type.checkedLength))
+  const ofText = itemOf(common).name === 'text' && {
+    declared: common.declared,
+    size: others.length === 0 ? size : undefined,
+  }
   if (itemOf(common).name !== 'numeric')
     return converted.map((value) => ({
       ...value,
-      type: { ...value.type, hasOtherText, hasAsciiCase, checkedLength: undefined },
+      type: { ...value.type, ...ofText, hasOtherText, hasAsciiCase, checkedLength: undefined },
     }))
   const item = widest(types.map(itemOf))
   const type = isArray(common) ? arrayOf(item) : item

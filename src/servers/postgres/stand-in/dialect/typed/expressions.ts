@@ -148,7 +148,10 @@ function castOf({ arg, typeName }: Fields, scope: Scope): Value {
   if (typeof unit === 'string' && /^[+-]?\d+$/.test(text))
     return convert(untypedText(`${text} ${unit}`), type, scope.context)
   const value = cast(valueOf(arg, scope), type, scope.context)
-  return { ...value, type: { ...value.type, declared: type.declared, size: type.size } }
+  return {
+    ...value,
+    type: { ...value.type, declared: type.declared, size: type.size, checkedLength: undefined },
+  }
 }
 
 function logicOf({ boolop, args }: Fields, scope: Scope): Value {

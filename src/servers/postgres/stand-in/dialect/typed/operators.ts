@@ -62,7 +62,11 @@ function nullIf(a: Value, b: Value, context: Context): Value {
     a.type.name !== 'unknown' &&
     (isInteger(common) || isFloat(a.type) || /^(?:date|timestamp)/.test(common.name))
   const promoted = isFloat(common) && a.type.name !== 'unknown' ? FLOAT8 : common
-  const { sql, type } = isKept ? a : convert(a, promoted, context)
+  const { sql, type: own } = isKept ? a : convert(a, promoted, context)
+  const type =
+    own.name === 'text' && own.declared === 'varchar'
+      ? { ...TEXT, hasAsciiCase: own.hasAsciiCase }
+      : own
   if (!mayRepeat(a.sql) && a.constant === undefined) {
     const other = b.type.name === 'unknown' ? convert(b, common, context) : b
     const body = (left: string, right: string): string =>

@@ -5,6 +5,7 @@
  */
 import type { QueryValue } from '../../../../../query-protocol/core/query-value.ts'
 import { SessionError } from '../../../session-error.ts'
+import type { DeclaredType } from '../schema/tables.ts'
 import { type Fields, findAll, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { assign, output } from './casts.ts'
 import { checkDistinct } from './columns.ts'
@@ -18,6 +19,7 @@ import {
   type Scope,
   unsupportedSyntax,
 } from './context.ts'
+import { declaredOf } from './declared-types.ts'
 import { translateExpression } from './expressions.ts'
 import { fitsUnbounded } from './numerics.ts'
 import { ROUTINES } from './overloads.ts'
@@ -42,9 +44,11 @@ export interface Translation {
   readonly quotients?: Context['quotients'] | undefined
   /** Whether each column of the result is `jsonb` or an array of it. */
   readonly areJsonb?: readonly boolean[] | undefined
+  /** The type of each column of the result, where DuckDB has another. */
+  readonly declared?: ReadonlyArray<DeclaredType | undefined> | undefined
 }
 
-type WrittenStatement = Pick<Translation, 'areJsonb'> & { readonly sql: string }
+type WrittenStatement = Pick<Translation, 'areJsonb' | 'declared'> & { readonly sql: string }
 
 const QUERY_KINDS = ['SelectStmt', ...CHANGE_KINDS]
 const KINDS = [...QUERY_KINDS, 'ViewStmt', 'CreateTableAsStmt', 'ExplainStmt']
@@ -147,7 +151,7 @@ function translateTyped(
   const isView = unwrap(statement)[0] === 'ViewStmt'
   const [scope, differences] = beginTranslation(environment, client, isView)
   const { parameters, mayDiffer, quotients } = scope.context
-  let written: Pick<Translation, 'sql' | 'values' | 'areJsonb'> = {
+  let written: Pick<Translation, 'values' | keyof WrittenStatement> = {
     sql: null,
     values: client.values ?? [],
   }
@@ -183,7 +187,11 @@ function writeStatement(statement: unknown, scope: Scope): WrittenStatement {
     return { sql: `EXPLAIN ${explainOptions(fields)}${writeStatement(fields['query'], scope).sql}` }
   const query = withColumns(translateQuery(statement, scope), (each) => output(each, scope.context))
   const areJsonb = query.columns.map(({ type }) => itemOf(type).name === 'jsonb')
-  return { sql: sqlOf(query), areJsonb }
+  return {
+    sql: sqlOf(query),
+    areJsonb,
+    declared: query.columns.map(({ type }) => declaredOf(type)),
+  }
 }
 
 /** DuckDB knows the options ANALYZE and FORMAT only. */

@@ -2,6 +2,7 @@
 import type { RowColumn } from '../../../wire/server-messages.ts'
 import { MeshError } from '../../../../../base/errors.ts'
 import { SPACED_OFFSET } from '../../dialect/schema/spaced-offsets.ts'
+import { typeNamed } from '../../catalog/server-types.ts'
 import { valueType } from '../../encoding/types.ts'
 import { readParameter } from '../../encoding/parameters.ts'
 import { openLockCalls } from '../locks/lock-calls.ts'
@@ -125,7 +126,9 @@ export function* open(state: SessionState, portal: Portal): Steps<Rows> {
   const { description } = portal.prepared
   const described = mayWrite ? null : description?.columns
   const isMisread = ({ isBinary, typeId }: RowColumn, at: number): boolean =>
-    isBinary && typeId !== described?.[at]?.typeId
+    isBinary &&
+    typeId !== described?.[at]?.typeId &&
+    !(TEXT_IDS.has(typeId) && TEXT_IDS.has(described?.[at]?.typeId ?? 0))
   const hasOtherColumns =
     description?.isOfData === true &&
     JSON.stringify(description.columns) !== JSON.stringify(columns)
@@ -138,6 +141,7 @@ export function* open(state: SessionState, portal: Portal): Steps<Rows> {
   return portal.rows
 }
 
+const TEXT_IDS = new Set(['text', 'varchar', 'bpchar'].map((name) => typeNamed(name).id))
 const JSONB_IDS = [valueType('jsonb').typeId, valueType('jsonb', true).typeId]
 
 /** Matches errors of an engine that needs argument types to find a function. */

@@ -17,6 +17,7 @@ import type { ColumnField } from '../../../../../query-protocol/results/column-f
 import { openCatalog } from '../../catalog/catalog.ts'
 import { errorOfPlan } from '../../dialect/client-text.ts'
 import { Planner } from '../../dialect/planner.ts'
+import { declaredType } from '../../catalog/declared-objects.ts'
 import { nameParts } from '../../dialect/syntax/statement-text.ts'
 import type { ClientParameters } from '../../dialect/typed/parameters.ts'
 import { type ListedObjects, objectsQuery, textRows } from '../../catalog/engine-objects.ts'
@@ -259,7 +260,7 @@ export class MeshWork {
       await readToEnd(response.batches)
       return {
         parameters: plan.typed?.typeIds ?? parameters.map((field) => typeOfField(field).typeId),
-        columns: columnsOf(withJsonb(columns, plan.typed?.areJsonb)),
+        columns: withCharTypes(columnsOf(withJsonb(columns, plan.typed?.areJsonb)), plan),
       }
     })
   }
@@ -307,7 +308,10 @@ export class MeshWork {
       ...this.#settings.warningsOf(plan.warnings),
       ...this.#settings.noticesOf(response.warnings),
     ]
-    const columns = await this.#catalog.withDeclaredTypes(plan.resolved?.sql ?? sql, opened.columns)
+    const columns = await this.#catalog.withDeclaredTypes(
+      plan.resolved?.sql ?? sql,
+      withCharTypes(opened.columns, plan),
+    )
     if (route === null) return { columns, notice: null, warnings }
     this.#copy.handleRoute(route)
     return { columns, notice: this.#settings.handleRoute(route), warnings }
@@ -588,5 +592,15 @@ function columnsOf(fields: readonly ColumnField[]): RowColumn[] {
   return fields.map((field) => {
     const { typeId, typeBytes, typeModifier } = typeOfField(field)
     return { name: field.name, typeId, typeBytes, typeModifier, isBinary: false }
+  })
+}
+
+/** Describes texts as `varchar(n)` or `char(n)`, whose values have the same bytes. */
+function withCharTypes(columns: readonly RowColumn[], { typed }: StatementPlan): RowColumn[] {
+  return columns.map((column, at) => {
+    const declared = typed?.declared?.[at]
+    if (declared?.name.endsWith('char') !== true || declared.isArray) return column
+    const { type, modifier } = declaredType({ type: 'VARCHAR', declared }, () => undefined)
+    return { ...column, typeId: type.id, typeModifier: modifier }
   })
 }
