@@ -18,7 +18,8 @@ export function hasPostgresRules({ schema, columns, constraints }: Table): boole
     columns.some(
       ({ sequence, declared }) =>
         sequence !== undefined ||
-        (declared !== undefined && (declared.schema ?? declared.isRounded) === undefined),
+        (declared !== undefined &&
+          (declared.schema ?? declared.isRounded ?? declared.isCopied) === undefined),
     ) || constraints.some(({ reference }) => (reference?.keptBy ?? 'engine') !== 'engine')
   )
 }
