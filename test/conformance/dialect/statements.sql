@@ -169,6 +169,10 @@ ALTER TABLE pairs ALTER a DROP DEFAULT, ALTER a TYPE bigint USING a + 1, ALTER a
 DROP TYPE side CASCADE
 -- equal
 SELECT * FROM pairs
+CREATE TYPE grade AS ENUM ('b', 'd')
+ALTER TYPE grade ADD VALUE 'c' AFTER 'b'; ALTER TYPE grade ADD VALUE 'a' BEFORE 'b'; ALTER TYPE grade ADD VALUE 'e'
+ALTER TYPE grade RENAME VALUE 'c' TO 'x'
+SELECT enumlabel, enumsortorder FROM pg_enum JOIN pg_type t ON t.oid = enumtypid WHERE typname = 'grade'
 CREATE SCHEMA shop
 CREATE SCHEMA IF NOT EXISTS shop
 CREATE TABLE shop.inside (id serial)

@@ -68,11 +68,11 @@ export function enumRows({ enums }: UserDatabase): Readonly<Record<string, Catal
   return {
     pg_type: types.map(({ row }) => row),
     type_names: types.map(typeNameRow),
-    pg_enum: enums.flatMap(({ types: [{ id }], labels }) =>
+    pg_enum: enums.flatMap(({ types: [{ id }], labels, orders }) =>
       labels.map((enumlabel, at) => ({
         oid: id + at + 1,
         enumtypid: id,
-        enumsortorder: at + 1,
+        enumsortorder: orders[at] ?? 0,
         enumlabel,
       })),
     ),

@@ -9,6 +9,7 @@ import {
   spellDefault,
   spellKey,
 } from './declared-objects.ts'
+import { ordersOf } from '../dialect/schema/enum-orders.ts'
 import {
   type EngineObject,
   type EngineObjects,
@@ -107,6 +108,7 @@ export interface UserEnum {
   /** The enum's type, and the type of its arrays. */
   readonly types: readonly [ServerType, ServerType]
   readonly labels: readonly string[]
+  readonly orders: readonly number[]
 }
 
 export interface UserDatabase {
@@ -202,7 +204,10 @@ function readEnums(
         ids.idOf('array', schema, name),
         schemas.get(schema) ?? 0,
       ])
-      return [qualified(named), { types, labels: textsOf(object['labels']) }]
+      return [
+        qualified(named),
+        { types, labels: textsOf(object['labels']), orders: ordersOf(object) },
+      ]
     }),
   )
 }

@@ -4,6 +4,7 @@ import { SessionError } from '../../../session-error.ts'
 import { StatementText } from '../syntax/statement-text.ts'
 import { type Fields, namesOf } from '../syntax/syntax-tree.ts'
 import { type Draft, unsupported } from './draft.ts'
+import { ordersOf, storeOrders, withOrderAt } from './enum-orders.ts'
 import { usesOf } from './source.ts'
 import {
   type Column,
@@ -16,10 +17,15 @@ import {
 } from './tables.ts'
 import { checkLabel } from './views.ts'
 
+interface Labels {
+  readonly labels: readonly string[]
+  readonly orders: readonly number[]
+}
+
 /** @throws SessionError */
-function labelsOf(draft: Draft, type: TableName): string[] {
+function enumOf(draft: Draft, type: TableName): Labels {
   const found = draft.objects.types.find((each) => isSameTable(nameOf(each, 'type_name'), type))
-  if (found !== undefined) return textsOf(found['labels'])
+  if (found !== undefined) return { labels: textsOf(found['labels']), orders: ordersOf(found) }
   throw new SessionError('42704', `type "${type.name}" does not exist`)
 }
 
@@ -44,9 +50,18 @@ export function checkUnused(draft: Draft, type: TableName): void {
     )
 }
 
-function replaceType(draft: Draft, from: TableName, to: TableName, labels: string[]): void {
+function replaceType(
+  draft: Draft,
+  from: TableName,
+  to: TableName,
+  { labels, orders }: Labels,
+): void {
   const values = `ENUM (${labels.map(sqlString).join(', ')})`
-  draft.between.push(`DROP TYPE ${qualified(from)}`, `CREATE TYPE ${qualified(to)} AS ${values}`)
+  draft.between.push(
+    `DROP TYPE ${qualified(from)}`,
+    `CREATE TYPE ${qualified(to)} AS ${values}`,
+    ...storeOrders(to, orders),
+  )
   for (const [table, column] of usersOf(draft, from)) {
     const isArray = column.declared?.isArray === true
     column.declared = { ...to, isArray }
@@ -60,7 +75,7 @@ function replaceType(draft: Draft, from: TableName, to: TableName, labels: strin
 /** @throws SessionError */
 export function alterEnum(draft: Draft, fields: Fields): void {
   const type = draft.dottedName(namesOf(fields['typeName']))
-  const labels = labelsOf(draft, type)
+  const { labels, orders } = enumOf(draft, type)
   const { oldVal: old, newValNeighbor: neighbor } = fields
   const label = String(fields['newVal'] ?? '')
   if (labels.includes(label) && fields['skipIfNewValExists'] === true) return
@@ -71,12 +86,15 @@ export function alterEnum(draft: Draft, fields: Fields): void {
   if (at < 0) throw new SessionError('22023', `"${named}" is not an existing enum label`)
   if (typeof old !== 'string') {
     const place = at + Number(fields['newValIsAfter'] === true)
-    return replaceType(draft, type, type, labels.toSpliced(place, 0, label))
+    return replaceType(draft, type, type, {
+      labels: labels.toSpliced(place, 0, label),
+      orders: withOrderAt(orders, place),
+    })
   }
   const [from, to] = [sqlString(old), sqlString(label)]
   const renamed = (value: string): string =>
     `CASE WHEN ${value} = ${from} THEN ${to} ELSE ${value} END`
-  replaceType(draft, type, type, labels.with(at, label))
+  replaceType(draft, type, type, { labels: labels.with(at, label), orders })
   for (const [, column] of usersOf(draft, type)) {
     column.source =
       column.declared?.isArray === true
@@ -129,5 +147,5 @@ function withLabelRenamed(sql: string, columns: string[], from: string, to: stri
 }
 
 export function renameEnum(draft: Draft, type: TableName, name: string): void {
-  replaceType(draft, type, { schema: type.schema, name }, labelsOf(draft, type))
+  replaceType(draft, type, { schema: type.schema, name }, enumOf(draft, type))
 }
