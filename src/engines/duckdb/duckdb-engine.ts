@@ -37,7 +37,9 @@ import { resultOf, withWarnings } from './results/engine-result.ts'
 import { ResultEncoder } from './results/result-encoder.ts'
 import { isReadOnlyViolation, readFailure } from './sql-error.ts'
 import { type Inspection, isShort, type StatementClassifier } from './statements/classifier.ts'
+import { SchemaVersion } from './schema-version.ts'
 import { checkMarks, type SchemaIdentity, versionOf } from './statements/check-marks.ts'
+import { HiddenCheckpoints } from './statements/hidden-checkpoints.ts'
 import { describedSql, describeStatement } from './statements/description.ts'
 import {
   type NamedRequest,
@@ -108,6 +110,7 @@ export class Engine implements DuckDbEngine {
   readonly #closing = new AbortController()
   readonly #running = new Map<EngineConnection, NamedRequest>()
   #isClosed = false
+  readonly #hiddenCheckpoints = new HiddenCheckpoints()
   #writes = 0
 
   constructor(
@@ -281,6 +284,7 @@ export class Engine implements DuckDbEngine {
         schema = await this.writers.schemaAt(() => run.begin())
       const identity = schema ?? (this.#isFile ? this.writers.schema : null)
       await this.#checkMarks(run, request, identity, access)
+      if (!isProven) await this.#checkViews(run, request, schema)
       if (request.written === SCHEMA_VERSION_QUERY)
         request = await this.#withVersions(request, identity)
       const ofOrder = held && (await this.#judgeOrder(run, request, held))
@@ -346,6 +350,16 @@ export class Engine implements DuckDbEngine {
       query: this.#isFile ? queryOn(run) : null,
       isWrite: access === 'write',
     })
+  }
+
+  async #checkViews(
+    run: Pick<QueryRun, 'call'>,
+    { inspection }: NamedRequest,
+    schema: SchemaIdentity,
+  ): Promise<void> {
+    if (!this.#isFile || this.#writeRefusal !== null) return
+    const version = schema instanceof SchemaVersion ? schema : new SchemaVersion()
+    await this.#hiddenCheckpoints.check(inspection, version, queryOn(run))
   }
 
   /** Turns `SCHEMA_VERSION_QUERY` into a query that returns its answer. */
@@ -438,6 +452,7 @@ export class Engine implements DuckDbEngine {
     try {
       await this.#checkMarks(statement, request, schema, access)
       if (inspection.isDescription === true) return await this.#describe(statement, request)
+      await this.#checkViews(statement, request, schema)
       const held = tables?.held
       const ofOrder = held && (await this.#judgeOrder(statement, request, held))
       const encoder =
@@ -470,6 +485,7 @@ export class Engine implements DuckDbEngine {
   ): Promise<ResultEncoder> {
     const marks = readMarks(request.sql)
     const effect = access === 'read' ? 'read' : kindOfWrite(request) === 'rows' ? 'rows' : 'schema'
+    if (effect === 'schema') this.#hiddenCheckpoints.handleDefinition(request.sql)
     const { result, hiddenColumns } = await runAsWriter(
       writer,
       { ...request, outline: request.inspection.outline, effect, marks },

@@ -329,6 +329,24 @@ describe('the capture of a DuckDB file', () => {
     await expect(run(sql)).rejects.toThrow('not allowed')
   })
 
+  it('refuses to read a view whose macro makes a checkpoint', async () => {
+    await run('CREATE MACRO flush() AS TABLE SELECT true AS "Success"')
+    await run('CREATE VIEW hidden AS FROM flush()')
+    await run('CREATE VIEW above AS FROM hidden')
+    await run('CREATE VIEW plain AS SELECT 1 AS "checkpoint"')
+    await run('FROM above')
+    await run('CREATE OR REPLACE MACRO flush() AS TABLE FROM checkpoint()')
+    for (const sql of ['FROM above', "FROM query_table('hid' || 'den')"]) {
+      await expect(run(sql)).rejects.toThrow('not allowed in a view')
+      await closeEngine()
+    }
+    const transaction = await (await opened()).begin?.({ access: 'read', signal })
+    const read = transaction?.execute({ sql: 'FROM hidden', parameters: [], signal })
+    await expect(read).rejects.toThrow('not allowed in a view')
+    await transaction?.rollback()
+    for (const sql of ['FROM plain', 'FROM flush()', 'DROP VIEW hidden']) await run(sql)
+  })
+
   it('refuses an encrypted file', async () => {
     const flags = (await readFile(path)).readUInt8(20)
     const file = await open(path, 'r+')
