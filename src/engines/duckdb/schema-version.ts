@@ -28,6 +28,9 @@ const LISTS = {
     WHERE system.main.regexp_matches(
     system.main.regexp_replace(sql, 'DEFAULT\((nextval\(''[^'']*''\)|''[^'']*''|[\d.]+)\)', '', 'g'),
     'DEFAULT|CHECK|GENERATED')`,
+  /** The names of the columns with the type INTERVAL, with any quotes. */
+  intervals: String.raw`table_name, unnest(system.main.regexp_extract_all(
+    sql, '("[^"]+"|[^\s(]+) "?(?i:INTERVAL)\b', 1)) FROM system.main.duckdb_tables()`,
   keys: `table_name, system.main.to_json(constraint_column_names)
     FROM system.main.duckdb_constraints() WHERE constraint_type IN ('PRIMARY KEY', 'UNIQUE')`,
   /** DuckDB's own foreign keys, by the table that they refer to. */

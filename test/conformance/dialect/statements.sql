@@ -183,6 +183,11 @@ INSERT INTO blanks VALUES (NULL, NULL), (1, 'é     ')
 /* bound */ INSERT INTO blanks VALUES (2, 'abc  ')
 INSERT INTO blanks SELECT 3, unnest(ARRAY['a', 'b    '])
 UPDATE blanks SET word = word || '  '
+CREATE TABLE terms (id int PRIMARY KEY, "Term" interval)
+INSERT INTO terms VALUES (1, '1 month'), (2, '1 day')
+UPDATE terms SET "Term" = '30 days' WHERE id = 1
+INSERT INTO terms VALUES (2, '24 hours') ON CONFLICT (id) DO UPDATE SET "Term" = excluded."Term"
+CREATE UNIQUE INDEX ON terms ((id + 1))
 CREATE TABLE returned (id serial, n int)
 /* bound */ INSERT INTO returned (n) VALUES ('1') RETURNING n + '2', 'it''s $1 \', '1.50'::numeric, 't'::bool, '\x00ff'::bytea, '{"a": 1}'::jsonb
 /* bound */ UPDATE returned SET n = '2' RETURNING n = ANY('{2,NULL}'), '{"a,b",NULL}'::text[], '{}'::int[], '-Infinity'::float8, '0.1'::float4, '1 mon -2 days 03:00'::interval

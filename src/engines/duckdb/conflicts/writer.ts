@@ -249,8 +249,9 @@ export class Writer implements SchemaView {
     statement: WriterStatement,
     changes: readonly TableUse[],
   ): Promise<boolean> {
-    if (this.changesSchema || this.isMigration || (this.#isSingle && this.others.length === 0))
-      return true
+    if (this.changesSchema || this.isMigration) return true
+    const isAlone = this.#isSingle && this.others.length === 0
+    if (isAlone && !(await this.#maySetInterval(statement, changes))) return true
     const all = await withTriggers(changes, this)
     const updated = all.tables.filter((table) => all.has(table, 'update'))
     if (updated.length === 0) return false
@@ -269,6 +270,21 @@ export class Writer implements SchemaView {
     )
     if (rows < BULK_ROWS) smallUpdates.set(statement.outline, true)
     return rows >= BULK_ROWS
+  }
+
+  /** In place, DuckDB skips a new value that equals the old one, as `30 days` does `1 month`. */
+  async #maySetInterval(
+    { outline }: WriterStatement,
+    changes: readonly TableUse[],
+  ): Promise<boolean> {
+    const updated = changes.filter(([, change]) => change === 'update')
+    if (updated.length === 0) return false
+    const intervals = await this.schema.list('intervals', this.query)
+    const names = updated
+      .flatMap(([table]) => intervals.get(table) ?? [])
+      .map(([, name = '']) => name.replaceAll('"', '').toLowerCase())
+    if (names.length === 0) return false
+    return outlineSql(outline).tokens.some(({ text }) => names.includes(text.toLowerCase()))
   }
 
   async #noteReads({ outline, marks }: WriterStatement): Promise<void> {
