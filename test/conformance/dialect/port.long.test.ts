@@ -115,6 +115,32 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
         expect.soft((await port.require(sql)).warnings.join(), sql).toMatch(warning)
     }))
 
+  it('keeps types, identities, keys and indexes that another kind of client changes', () =>
+    withJudge(server, async (judge, node) => {
+      await judge.prepare(`CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY CONSTRAINT own PRIMARY KEY, j jsonb, a inet, k jsonb);
+        CREATE INDEX of_j ON t USING gin (j); CREATE INDEX of_a ON t (id) WHERE a IS NULL; CREATE INDEX again ON t (id DESC)`)
+      for (const sql of [
+        'DROP INDEX again',
+        'ALTER TABLE t RENAME id TO n',
+        'alter table if exists "t" rename column J to "my doc";',
+        'ALTER TABLE t DROP COLUMN IF EXISTS a',
+        'ALTER TABLE t ADD a text',
+        'ALTER TABLE t RENAME TO u',
+        'CREATE INDEX again ON u (a)',
+      ]) {
+        await judge.postgres.require(sql)
+        await collect((await node.query(sql, { database: 'shop' })).rows())
+      }
+      await expectEqual(
+        judge,
+        "SELECT indexdef FROM pg_indexes WHERE tablename = 'u'",
+        'ALTER TABLE u DROP k, ADD k jsonb',
+        "SELECT column_name, data_type, is_identity FROM information_schema.columns WHERE table_name = 'u'",
+        'INSERT INTO u DEFAULT VALUES',
+      )
+      expect((await judge.port.ask('INSERT INTO u (n) VALUES (7)')).code).toBe('428C9')
+    }))
+
   it('translates statements that are too long for the parser', () =>
     withJudge(server, async (judge) => {
       const ids = Array.from({ length: 3000 }, (_, id) => id)

@@ -1,5 +1,6 @@
 /** Runs a statement of a write transaction between the checks for its conflicts. */
 import duckdb from '@duckdb/node-bindings'
+import { followRecord } from '../statements/follow-record.ts'
 import { guardLocks, lockRows, prepareLocks } from './row-locks.ts'
 import type { Writer, WriterStatement } from './writer.ts'
 
@@ -34,6 +35,9 @@ export async function runAsWriter(
       throw writer.explain(error, sql)
     })
   if (effect !== 'read') writer.afterStatement(statement, duckdb.rows_changed(result))
+  // The PostgreSQL port writes the record by itself.
+  if (effect === 'schema' && statement.dividesIntegers !== true)
+    await run.call(() => followRecord(sql, writer.query))
   // DuckDB has filled a new column by an UPDATE of its own, which sees only the snapshot.
   if (effect === 'schema' && type === duckdb.StatementType.MULTI)
     await run.call(() =>

@@ -43,6 +43,8 @@ export interface WriterStatement extends Statement {
   readonly outline: string
   readonly effect: 'read' | 'rows' | 'schema'
   readonly marks: IsolationMarks
+  /** Whether the caller speaks PostgreSQL's SQL. */
+  readonly dividesIntegers?: boolean | undefined
   readonly signal: AbortSignal
   readonly lockTimeoutMs?: number | undefined
 }
