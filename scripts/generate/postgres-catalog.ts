@@ -50,6 +50,11 @@ const SIGNATURES = `WITH routines (name, arguments, result, is_set, is_variadic,
     || (SELECT typname FROM pg_type WHERE oid = result) AS signature
     FROM routines, generate_series(0, defaults) left_out)
   SELECT concat_ws(' ', name, string_agg(signature, ' ' ORDER BY signature)) FROM spelled GROUP BY name ORDER BY name`
+const OPERATORS = `SELECT oprname || ' ' || string_agg(concat_ws(',', proname, l.typname, r.typname), ' ' ORDER BY proname)
+  FROM pg_operator JOIN pg_proc p ON p.oid = oprcode JOIN pg_type r ON r.oid = oprright LEFT JOIN pg_type l ON l.oid = oprleft
+  WHERE r.typname ~ '${OFFERED}' AND coalesce(l.typname, r.typname) ~ '${OFFERED}'
+    AND concat(l.typname, r.typname) !~ 'any|record|json' AND obj_description(p.oid, 'pg_proc') ~ '^implementation of'
+  GROUP BY oprname ORDER BY oprname`
 
 const client = new pg.Client({ connectionString: process.argv[2] })
 await client.connect()
@@ -87,5 +92,8 @@ write('settings.ts', `settings of ${server}, as name|value|unit|type|context.`, 
 })
 write('signatures.ts', `functions and operators of ${server}, as arguments>result. * is a set.`, {
   SIGNATURES: await lines(SIGNATURES),
+})
+write('operators.ts', `operators of ${server}, each with its functions as name,arguments.`, {
+  OPERATORS: await lines(OPERATORS),
 })
 await client.end()

@@ -203,6 +203,7 @@ ALTER TABLE spaced ALTER b TYPE varchar(4), ALTER c TYPE varchar(2) USING c || '
 SELECT 'a' ~* '[\.-Z]', 'a' ~* '[\t-B]'
 SELECT upper(w || ('é' COLLATE "default")) FROM (SELECT word COLLATE "C" AS w FROM blanks) q
 SELECT t::timestamp, t::timestamptz, t::time FROM unnest('{2020-01-01 10:00:00.1234567,2020-12-31 23:59:59.9999999,2020-01-01 10:00:00.0000025,2020-01-01 10:00:00.5}'::text[]) t
+SELECT int4pl(n, '2'), int84div(7, 2), float8div(7, 2), int4um(n), textcat(word, 'x'), texteq(word, 'abc'), textlike(word, 'a%'), date_mi('2020-03-01', '2020-02-01'), numeric_add(1, 2.5) FROM blanks
 SELECT n, width_bucket(n, 0, 3000000000000000000, 3), width_bucket(-n, 0, -3000000000000000000, 3) FROM (VALUES (999999999999999999.9), (1000000000000000000)) v (n)
 SELECT i, c, width_bucket(i / 100::float8, 0.1, 0.7, c), width_bucket(i / 100::float8, 0.9, 0, c) FROM generate_series(0, 90) i, generate_series(1, 12) c
 CREATE TABLE letters (c text COLLATE "C", t text, big text GENERATED ALWAYS AS (upper(c)) STORED)

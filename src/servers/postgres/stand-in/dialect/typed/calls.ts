@@ -6,6 +6,7 @@ import { constantText, type Fields, listOf, namesOf, unwrap } from '../syntax/sy
 import { type Applied, apply, type Clauses } from './apply.ts'
 import { convert, expectSortable } from './casts.ts'
 import { type Context, expectOnly, NotPostgres, type Scope, valueOf } from './context.ts'
+import { asOperation, OPERATOR_FUNCTIONS } from './operator-functions.ts'
 import { keyOf, orderSql, windowSql } from './ordering.ts'
 import { ROUTINES } from './overloads.ts'
 import { isVolatile, listSql, nameSql } from './sql-text.ts'
@@ -28,6 +29,14 @@ export function callOf(fields: Fields, scope: Scope): Applied {
   const nodes = name === 'make_interval' ? intervalArguments(given) : given
   const special = specialCall(name, nodes, scope)
   if (special !== null) return special
+  if (schema === 'pg_catalog' && !ROUTINES.has(name) && OPERATOR_FUNCTIONS.has(name)) {
+    expectOnly(fields, 'funcname args')
+    return asOperation(
+      name,
+      nodes.map((node) => valueOf(node, scope)),
+      scope.context,
+    )
+  }
   if (schema !== 'pg_catalog' || !ROUTINES.has(name)) throw new NotPostgres(name)
   if (nodes.some((node) => unwrap(node)[0] === 'NamedArgExpr') && !/^(?:make|json)/.test(name))
     throw new NotPostgres(name)

@@ -22,6 +22,7 @@ import {
 import { declaredOf, noteOf } from './declared-types.ts'
 import { translateExpression } from './expressions.ts'
 import { fitsUnbounded } from './numerics.ts'
+import { OPERATOR_FUNCTIONS } from './operator-functions.ts'
 import { ROUTINES } from './overloads.ts'
 import { type ClientParameters, Parameters } from './parameters.ts'
 import { nameSql } from './sql-text.ts'
@@ -69,7 +70,12 @@ export function isAboutRows(statement: unknown): boolean {
 
 /** Whether PostgreSQL lacks a function, so that a statement with it is in DuckDB's own SQL. */
 export function isOwnFunction(name: string): boolean {
-  return !ROUTINES.has(name) && !isOffered(name) && !/^(?:error|uuid_generate_v4)$/.test(name)
+  return (
+    !ROUTINES.has(name) &&
+    !OPERATOR_FUNCTIONS.has(name) &&
+    !isOffered(name) &&
+    !/^(?:error|uuid_generate_v4)$/.test(name)
+  )
 }
 
 export function mayChangeData(statement: unknown): boolean {

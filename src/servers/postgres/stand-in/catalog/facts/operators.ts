@@ -1,0 +1,41 @@
+/**
+ * Written by scripts/generate/postgres-catalog.ts:
+ * operators of PostgreSQL 15, each with its functions as name,arguments.
+ */
+export const OPERATORS = `
+!~ textregexne,text,text
+!~* texticregexne,text,text
+!~~ byteanlike,bytea,bytea textnlike,text,text
+!~~* texticnlike,text,text
+# bitxor,bit,bit int2xor,int2,int2 int4xor,int4,int4 int8xor,int8,int8
+% int2mod,int2,int2 int4mod,int4,int4 int8mod,int8,int8 numeric_mod,numeric,numeric
+& bitand,bit,bit int2and,int2,int2 int4and,int4,int4 int8and,int8,int8
+* float48mul,float4,float8 float4mul,float4,float4 float84mul,float8,float4 float8mul,float8,float8 int24mul,int2,int4 int28mul,int2,int8 int2mul,int2,int2 int42mul,int4,int2 int48mul,int4,int8 int4mul,int4,int4 int82mul,int8,int2 int84mul,int8,int4 int8mul,int8,int8 interval_mul,interval,float8 mul_d_interval,float8,interval numeric_mul,numeric,numeric
++ date_pl_interval,date,interval date_pli,date,int4 datetime_pl,date,time datetimetz_pl,date,timetz float48pl,float4,float8 float4pl,float4,float4 float4up,float4 float84pl,float8,float4 float8pl,float8,float8 float8up,float8 int24pl,int2,int4 int28pl,int2,int8 int2pl,int2,int2 int2up,int2 int42pl,int4,int2 int48pl,int4,int8 int4pl,int4,int4 int4up,int4 int82pl,int8,int2 int84pl,int8,int4 int8pl,int8,int8 int8up,int8 integer_pl_date,int4,date interval_pl,interval,interval interval_pl_date,interval,date interval_pl_time,interval,time interval_pl_timestamp,interval,timestamp interval_pl_timestamptz,interval,timestamptz interval_pl_timetz,interval,timetz numeric_add,numeric,numeric numeric_uplus,numeric time_pl_interval,time,interval timedate_pl,time,date timestamp_pl_interval,timestamp,interval timestamptz_pl_interval,timestamptz,interval timetz_pl_interval,timetz,interval timetzdate_pl,timetz,date
+- date_mi,date,date date_mi_interval,date,interval date_mii,date,int4 float48mi,float4,float8 float4mi,float4,float4 float4um,float4 float84mi,float8,float4 float8mi,float8,float8 float8um,float8 int24mi,int2,int4 int28mi,int2,int8 int2mi,int2,int2 int2um,int2 int42mi,int4,int2 int48mi,int4,int8 int4mi,int4,int4 int4um,int4 int82mi,int8,int2 int84mi,int8,int4 int8mi,int8,int8 int8um,int8 interval_mi,interval,interval interval_um,interval numeric_sub,numeric,numeric numeric_uminus,numeric time_mi_interval,time,interval time_mi_time,time,time timestamp_mi,timestamp,timestamp timestamp_mi_interval,timestamp,interval timestamptz_mi,timestamptz,timestamptz timestamptz_mi_interval,timestamptz,interval timetz_mi_interval,timetz,interval
+/ float48div,float4,float8 float4div,float4,float4 float84div,float8,float4 float8div,float8,float8 int24div,int2,int4 int28div,int2,int8 int2div,int2,int2 int42div,int4,int2 int48div,int4,int8 int4div,int4,int4 int82div,int8,int2 int84div,int8,int4 int8div,int8,int8 interval_div,interval,float8 numeric_div,numeric,numeric
+< bitlt,bit,bit boollt,bool,bool bytealt,bytea,bytea date_lt,date,date date_lt_timestamp,date,timestamp date_lt_timestamptz,date,timestamptz float48lt,float4,float8 float4lt,float4,float4 float84lt,float8,float4 float8lt,float8,float8 int24lt,int2,int4 int28lt,int2,int8 int2lt,int2,int2 int42lt,int4,int2 int48lt,int4,int8 int4lt,int4,int4 int82lt,int8,int2 int84lt,int8,int4 int8lt,int8,int8 interval_lt,interval,interval numeric_lt,numeric,numeric text_lt,text,text time_lt,time,time timestamp_lt,timestamp,timestamp timestamp_lt_date,timestamp,date timestamp_lt_timestamptz,timestamp,timestamptz timestamptz_lt,timestamptz,timestamptz timestamptz_lt_date,timestamptz,date timestamptz_lt_timestamp,timestamptz,timestamp timetz_lt,timetz,timetz uuid_lt,uuid,uuid
+<< bitshiftleft,bit,int4 int2shl,int2,int4 int4shl,int4,int4 int8shl,int8,int4
+<= bitle,bit,bit boolle,bool,bool byteale,bytea,bytea date_le,date,date date_le_timestamp,date,timestamp date_le_timestamptz,date,timestamptz float48le,float4,float8 float4le,float4,float4 float84le,float8,float4 float8le,float8,float8 int24le,int2,int4 int28le,int2,int8 int2le,int2,int2 int42le,int4,int2 int48le,int4,int8 int4le,int4,int4 int82le,int8,int2 int84le,int8,int4 int8le,int8,int8 interval_le,interval,interval numeric_le,numeric,numeric text_le,text,text time_le,time,time timestamp_le,timestamp,timestamp timestamp_le_date,timestamp,date timestamp_le_timestamptz,timestamp,timestamptz timestamptz_le,timestamptz,timestamptz timestamptz_le_date,timestamptz,date timestamptz_le_timestamp,timestamptz,timestamp timetz_le,timetz,timetz uuid_le,uuid,uuid
+<> bitne,bit,bit boolne,bool,bool byteane,bytea,bytea date_ne,date,date date_ne_timestamp,date,timestamp date_ne_timestamptz,date,timestamptz float48ne,float4,float8 float4ne,float4,float4 float84ne,float8,float4 float8ne,float8,float8 int24ne,int2,int4 int28ne,int2,int8 int2ne,int2,int2 int42ne,int4,int2 int48ne,int4,int8 int4ne,int4,int4 int82ne,int8,int2 int84ne,int8,int4 int8ne,int8,int8 interval_ne,interval,interval numeric_ne,numeric,numeric textne,text,text time_ne,time,time timestamp_ne,timestamp,timestamp timestamp_ne_date,timestamp,date timestamp_ne_timestamptz,timestamp,timestamptz timestamptz_ne,timestamptz,timestamptz timestamptz_ne_date,timestamptz,date timestamptz_ne_timestamp,timestamptz,timestamp timetz_ne,timetz,timetz uuid_ne,uuid,uuid
+= biteq,bit,bit booleq,bool,bool byteaeq,bytea,bytea date_eq,date,date date_eq_timestamp,date,timestamp date_eq_timestamptz,date,timestamptz float48eq,float4,float8 float4eq,float4,float4 float84eq,float8,float4 float8eq,float8,float8 int24eq,int2,int4 int28eq,int2,int8 int2eq,int2,int2 int42eq,int4,int2 int48eq,int4,int8 int4eq,int4,int4 int82eq,int8,int2 int84eq,int8,int4 int8eq,int8,int8 interval_eq,interval,interval numeric_eq,numeric,numeric texteq,text,text time_eq,time,time timestamp_eq,timestamp,timestamp timestamp_eq_date,timestamp,date timestamp_eq_timestamptz,timestamp,timestamptz timestamptz_eq,timestamptz,timestamptz timestamptz_eq_date,timestamptz,date timestamptz_eq_timestamp,timestamptz,timestamp timetz_eq,timetz,timetz uuid_eq,uuid,uuid
+> bitgt,bit,bit boolgt,bool,bool byteagt,bytea,bytea date_gt,date,date date_gt_timestamp,date,timestamp date_gt_timestamptz,date,timestamptz float48gt,float4,float8 float4gt,float4,float4 float84gt,float8,float4 float8gt,float8,float8 int24gt,int2,int4 int28gt,int2,int8 int2gt,int2,int2 int42gt,int4,int2 int48gt,int4,int8 int4gt,int4,int4 int82gt,int8,int2 int84gt,int8,int4 int8gt,int8,int8 interval_gt,interval,interval numeric_gt,numeric,numeric text_gt,text,text time_gt,time,time timestamp_gt,timestamp,timestamp timestamp_gt_date,timestamp,date timestamp_gt_timestamptz,timestamp,timestamptz timestamptz_gt,timestamptz,timestamptz timestamptz_gt_date,timestamptz,date timestamptz_gt_timestamp,timestamptz,timestamp timetz_gt,timetz,timetz uuid_gt,uuid,uuid
+>= bitge,bit,bit boolge,bool,bool byteage,bytea,bytea date_ge,date,date date_ge_timestamp,date,timestamp date_ge_timestamptz,date,timestamptz float48ge,float4,float8 float4ge,float4,float4 float84ge,float8,float4 float8ge,float8,float8 int24ge,int2,int4 int28ge,int2,int8 int2ge,int2,int2 int42ge,int4,int2 int48ge,int4,int8 int4ge,int4,int4 int82ge,int8,int2 int84ge,int8,int4 int8ge,int8,int8 interval_ge,interval,interval numeric_ge,numeric,numeric text_ge,text,text time_ge,time,time timestamp_ge,timestamp,timestamp timestamp_ge_date,timestamp,date timestamp_ge_timestamptz,timestamp,timestamptz timestamptz_ge,timestamptz,timestamptz timestamptz_ge_date,timestamptz,date timestamptz_ge_timestamp,timestamptz,timestamp timetz_ge,timetz,timetz uuid_ge,uuid,uuid
+>> bitshiftright,bit,int4 int2shr,int2,int4 int4shr,int4,int4 int8shr,int8,int4
+@ float4abs,float4 float8abs,float8 int2abs,int2 int4abs,int4 int8abs,int8 numeric_abs,numeric
+@@ ts_match_tt,text,text
+^ dpow,float8,float8 numeric_power,numeric,numeric
+^@ starts_with,text,text
+| bitor,bit,bit int2or,int2,int2 int4or,int4,int4 int8or,int8,int8
+|/ dsqrt,float8
+|| byteacat,bytea,bytea textcat,text,text
+||/ dcbrt,float8
+~ bitnot,bit int2not,int2 int4not,int4 int8not,int8 textregexeq,text,text
+~* texticregexeq,text,text
+~<=~ text_pattern_le,text,text
+~<~ text_pattern_lt,text,text
+~>=~ text_pattern_ge,text,text
+~>~ text_pattern_gt,text,text
+~~ bytealike,bytea,bytea textlike,text,text
+~~* texticlike,text,text
+`
