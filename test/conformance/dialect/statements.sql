@@ -248,6 +248,8 @@ CREATE TABLE twice (a int DEFAULT nextval('shared'), b int DEFAULT nextval('shar
 INSERT INTO twice (c) VALUES (1)
 INSERT INTO twice (b) VALUES (1), (2)
 SELECT n FROM (SELECT nextval('shared') AS n) q
+INSERT INTO twice (b) SELECT b FROM twice UNION ALL SELECT b + 10 FROM twice
+WITH q AS (TABLE twice UNION ALL TABLE twice) INSERT INTO twice (b) SELECT b FROM q RETURNING b
 ALTER SEQUENCE shared RESTART
 BEGIN
 -- warned
