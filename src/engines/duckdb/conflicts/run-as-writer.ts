@@ -1,6 +1,7 @@
 /** Runs a statement of a write transaction between the checks for its conflicts. */
 import duckdb from '@duckdb/node-bindings'
 import { followRecord } from '../statements/follow-record.ts'
+import { mayReadOwnRows, withRowsReadFirst } from '../statements/own-rows.ts'
 import { guardLocks, lockRows, prepareLocks } from './row-locks.ts'
 import type { Writer, WriterStatement } from './writer.ts'
 
@@ -24,13 +25,16 @@ export async function runAsWriter(
   run: WriterRun,
 ): Promise<{ readonly result: duckdb.Result; readonly hiddenColumns: number }> {
   const { sql, effect, marks } = statement
-  const { changes, checkLocks, locking } = await run.call(async () => {
+  const { changes, checkLocks, locking, readsOwnRows } = await run.call(async () => {
     const changes = await writer.beforeStatement(statement)
     const locking = marks.locks.length > 0 ? await prepareLocks(writer, statement) : null
-    return { changes, locking, checkLocks: await guardLocks(writer, changes) }
+    const targets = changes.flatMap(([table, change]) => (change === 'insert' ? table : []))
+    const readsOwnRows = await mayReadOwnRows(statement.outline, targets, writer)
+    return { changes, locking, readsOwnRows, checkLocks: await guardLocks(writer, changes) }
   })
+  const text = locking?.sql ?? sql
   const { result, type } = await run
-    .open(locking?.sql ?? sql, effect !== 'read' || locking !== null)
+    .open(readsOwnRows ? withRowsReadFirst(text) : text, effect !== 'read' || locking !== null)
     .catch((error: unknown) => {
       throw writer.explain(error, sql)
     })

@@ -1,8 +1,7 @@
 /** INSERT, UPDATE, DELETE and MERGE. */
 import { checkIdentities } from '../../schema/identities.ts'
-import { isSameName } from '../../schema/tables.ts'
 import { REPEATS_KEY } from '../../schema/upserts.ts'
-import { type Fields, findAll, listOf, unwrap } from '../../syntax/syntax-tree.ts'
+import { type Fields, listOf, unwrap } from '../../syntax/syntax-tree.ts'
 import { assign } from '../casts.ts'
 import { checkSpelling, getColumn } from '../columns.ts'
 import {
@@ -122,17 +121,11 @@ function rowsSql(
   return `${namesSql(given)} VALUES ${tuples.map((tuple) => `(${tuple.join(', ')})`).join(', ')}`
 }
 
-/** DuckDB lets a later part of UNION ALL read the rows that an earlier part has inserted. */
-function mayReadOwnRows({ relation, selectStmt, withClause }: Fields): boolean {
-  const [source, target] = [[selectStmt, withClause], String((relation as Fields)['relname'])]
-  return (
-    findAll(source, 'SelectStmt').some(({ op }) => op === 'SETOP_UNION') &&
-    findAll(source, 'RangeVar').some(({ relname }) => isSameName(String(relname), target))
-  )
-}
-
-function sourceSql(fields: Fields, table: From, scope: Scope): string {
-  const { cols, selectStmt, onConflictClause } = fields
+function sourceSql(
+  { cols, selectStmt, onConflictClause }: Fields,
+  table: From,
+  scope: Scope,
+): string {
   const [, select] = unwrap(selectStmt)
   if (Object.keys(select).every((name) => /^(?:valuesLists|op|limitOption)$/.test(name)))
     return rowsSql(cols, rowsOf(select), table, scope)
@@ -143,14 +136,12 @@ function sourceSql(fields: Fields, table: From, scope: Scope): string {
   )
   const { action, infer } = (onConflictClause ?? {}) as Fields
   const key = action === 'ONCONFLICT_UPDATE' ? keyOf(infer, table) : []
-  const rows = sqlOf(assigned)
-  const stored = `WITH rows_ ${namesSql(columns)} AS MATERIALIZED (${rows})`
   if (key.length === 0 || !key.every((column) => columns.includes(column)))
-    return `${namesSql(columns)} (${mayReadOwnRows(fields) ? `${stored} SELECT * FROM rows_` : rows})`
+    return `${namesSql(columns)} (${sqlOf(assigned)})`
   // DuckDB would keep the first row for each key, and drop the others.
   const repeats = `EXISTS (SELECT 1 FROM rows_ GROUP BY ${namesSql(key)} HAVING count(*) > 1)`
   const checked = `SELECT * FROM rows_ WHERE CASE WHEN ${repeats} THEN ${refusalSql(REPEATS_KEY)} ELSE true END`
-  return `${namesSql(columns)} (${stored} ${checked})`
+  return `${namesSql(columns)} (WITH rows_ ${namesSql(columns)} AS MATERIALIZED (${sqlOf(assigned)}) ${checked})`
 }
 
 /** Returns the columns that ON CONFLICT names. */

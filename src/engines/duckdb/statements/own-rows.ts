@@ -1,0 +1,95 @@
+/**
+ * Keeps an INSERT from reading its own rows. DuckDB inserts the rows of one part of a UNION ALL
+ * before it begins to read the next part, even from a materialized CTE. A sort must have all its
+ * rows before it returns one, and a sort by their numbers keeps their order.
+ */
+import { SqlLexer } from '../../../sql/lexer.ts'
+import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
+import type { SchemaView } from './read-tables.ts'
+
+/** A keyword or mark, and the number of parentheses around it. Other tokens have no text. */
+interface Token {
+  readonly text: string
+  readonly depth: number
+  readonly start: number
+  readonly end: number
+}
+
+/** These match the texts of the next three tokens. */
+const QUERY_START = /^(?:\( )?(?:(?:SELECT|FROM|WITH|TABLE) |VALUES \()|^\( \(/
+const QUERY_END = /^(?:;|RETURNING |ON CONFLICT (?:\(|DO|ON)$)/
+
+/**
+ * Whether the statement has a UNION ALL and reads one of its targets, also behind views and macros.
+ * @throws the engine's own error
+ */
+export async function mayReadOwnRows(
+  outline: string,
+  targets: readonly string[],
+  { schema, query, classifier }: SchemaView,
+): Promise<boolean> {
+  if (targets.length === 0 || !/\b(?:from|table)\b/i.test(outline)) return false
+  const views = await schema.list('views', query)
+  const texts = new Set([outline])
+  let [hasUnion, readsTarget] = [false, false]
+  // The loop also visits the texts that it adds.
+  for (const text of texts) {
+    const { tokens } = outlineSql(text)
+    for (const [at, token] of tokens.entries()) {
+      const [name, next] = [token.text.toLowerCase(), tokens[at + 1]?.text]
+      const before = wordBefore(tokens, at)
+      hasUnion ||= name === 'union' && next === 'ALL'
+      readsTarget ||= targets.includes(name) && next !== '.' && before !== 'INTO'
+      // Listing the macros is slow, so only the call of an unknown table function does it.
+      const isSource = next === '(' && /^(?:FROM|JOIN)$/.test(before) && /^\w/.test(name)
+      const isMacro = isSource && name !== 'lateral' && !classifier.ownFunctions.known.has(name)
+      const definitions = isMacro ? await schema.list('macros', query) : views
+      for (const row of definitions.get(name) ?? []) texts.add(row.at(-1) ?? '')
+    }
+  }
+  return hasUnion && readsTarget
+}
+
+/** Returns the word before a name and its schema. */
+function wordBefore(tokens: readonly SqlToken[], at: number): string {
+  while (tokens[at - 1]?.text === '.') at -= 2
+  return tokens[at - 1]?.text ?? ''
+}
+
+/** Makes each INSERT of the statement read all the rows of its query first. */
+export function withRowsReadFirst(sql: string): string {
+  const tokens = tokensOf(sql)
+  const ahead = (at: number): string => [0, 1, 2].map((step) => tokens[at + step]?.text).join(' ')
+  const additions: Array<readonly [position: number, text: string]> = []
+  for (const [insert, { depth }] of tokens.entries()) {
+    if (!/^INSERT (?:INTO|OR REPLACE|OR IGNORE)\b/.test(ahead(insert))) continue
+    const rest = tokens.slice(insert)
+    const matches = (pattern: RegExp, at: number): boolean =>
+      rest[at]?.depth === depth && pattern.test(ahead(insert + at))
+    const end = rest.findIndex((token, at) => token.depth < depth || matches(QUERY_END, at))
+    const own = end === -1 ? rest : rest.slice(0, end)
+    const first = own.find((_, at) => matches(QUERY_START, at))
+    const last = own.at(-1)
+    // A plain list of values may hold DEFAULT, which no subquery allows.
+    const isPlain = first?.text === 'VALUES' && !own.some((_, at) => matches(/^UNION /, at))
+    if (first === undefined || last === undefined || isPlain) continue
+    additions.push([first.start, ' SELECT * FROM ('], [last.end, ') ORDER BY row_number() OVER ()'])
+  }
+  return additions
+    .sort(([one], [other]) => other - one)
+    .reduce((text, [at, added]) => text.slice(0, at) + added + text.slice(at), sql)
+}
+
+function tokensOf(sql: string): Token[] {
+  const lexer = new SqlLexer(sql, 'duckdb')
+  const tokens: Token[] = []
+  for (let depth = 0; lexer.next() !== null;) {
+    const { kind, start, end } = lexer
+    const isKeyword = kind === 'word' && !/^(?:\.|AS|INTO)$/.test(tokens.at(-1)?.text ?? '')
+    const text = isKeyword ? lexer.keyword : /^[().;]$/.test(lexer.text) ? lexer.text : ''
+    if (text === ')') depth--
+    tokens.push({ text, depth, start, end })
+    if (text === '(') depth++
+  }
+  return tokens
+}
