@@ -27,7 +27,6 @@ export interface AssumedColumns {
   /**
    * The `recordDigest` of the table. Absent in the marks of older versions. For `exists`, it is the
    * `namesDigest` of all objects with the name, of which engines before 0.6 check only a table.
-   * For `view`, it is the `notesDigest`.
    */
   readonly record?: string | undefined
   /** The `definitionDigest`. Only writes depend on it, so other copies may differ in it. */

@@ -213,14 +213,6 @@ SELECT t, upper(c), initcap(c), upper(c COLLATE "default"), c ~ '^\w', c ~* 'é|
 SELECT t, c ILIKE 'é%' ESCAPE '!', c NOT ILIKE 'xX%' ESCAPE 'X', c ILIKE '\' ESCAPE 'X', c ILIKE 'XXX%' ESCAPE 'X', t ILIKE 'é%' ESCAPE '!' FROM letters
 SELECT t, t ~* 'Σ', t ~* 'ς', t ~* 's|ᾳ|\u00e9', t ~* '^[^a-z]', t ~* '[k-]', t ~* '[]k]', t ~* '[Α-Ω]', t ~* '[\u03b1-\uffff]' FROM letters
 SELECT i / n, interval '1 month' / n, interval '30 days' / n FROM unnest('{1 month,30 days,720 hours,1 mon -30 days}'::interval[]) i, generate_series(1, 7) n
-CREATE TABLE kinds (id serial, v varchar(3) COLLATE "C", c char(2), j jsonb, a inet, js jsonb[])
-INSERT INTO kinds (v, c, j, a) VALUES ('é', 'ab', '{"a": 1}', '10.0.0.1')
-CREATE VIEW kinds_shown (n, w) AS SELECT *, id / 2.0 AS half FROM kinds
-CREATE TABLE kinds_copied AS TABLE kinds_shown
-SELECT attrelid::regclass::text, attname, format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid IN ('kinds_shown'::regclass, 'kinds_copied'::regclass) AND attnum > 0
-SELECT upper(s.w), upper(k.w), s.c = 'ab ', k.c = 'ab ' FROM kinds_shown s, kinds_copied k
-SELECT count(*) FROM pg_views WHERE definition LIKE '%typed columns%'
-DROP VIEW kinds_shown
 CREATE TABLE days AS SELECT timestamptz '2020-03-07 12:00' + n * interval '1 day' AS d FROM generate_series(0, 40) n
 SELECT d::date + interval '1 month', d::date + interval '30 days', max(d + '1 day'), max(d + '24 hours') FROM days GROUP BY 1, d::date + interval '30 days'
 /* bound */ SELECT d::date + '1 month'::interval, d::date + '30 days'::interval FROM days

@@ -22,7 +22,6 @@ import {
   TABLE_DEFINITION_QUERY,
   VIEW_DEFINITION_QUERY,
 } from '../../../sql/table-record.ts'
-import { notesDigest } from '../../../sql/view-notes.ts'
 import { viewDigest } from '../../../sql/view-quotients.ts'
 import { describeColumns, type Prepare } from './description.ts'
 
@@ -51,7 +50,7 @@ class SchemaFacts {
   /** The digests of columns, by the query that has them. */
   readonly columns = new LruMap<string>(RELATIONS_MAX)
   readonly tables = new LruMap<TableDigests>(RELATIONS_MAX)
-  readonly views = new LruMap<readonly [quotients: string, notes: string]>(RELATIONS_MAX)
+  readonly views = new LruMap<string>(RELATIONS_MAX)
   names: StoredNames | null = null
 }
 
@@ -117,17 +116,12 @@ async function fitsColumns(mark: AssumedColumns, { schema, prepare }: MarkDeps):
   return digest === mark.digest
 }
 
-async function fitsView(
-  { relation, digest, record }: AssumedColumns,
-  deps: MarkDeps,
-): Promise<boolean> {
+async function fitsView({ relation, digest }: AssumedColumns, deps: MarkDeps): Promise<boolean> {
   const { views } = factsOf(deps.schema)
-  const fits = ([quotients, notes]: readonly string[] = []): boolean =>
-    quotients === digest && (record === undefined || record === notes)
-  if (deps.query === null || fits(views.get(relation))) return true
+  if (deps.query === null || views.get(relation) === digest) return true
   const [row] = await deps.query(about(relation, VIEW_DEFINITION_QUERY))
-  views.set(relation, [viewDigest(row?.[0]), notesDigest(row?.[0])])
-  return fits(views.get(relation))
+  views.set(relation, viewDigest(row?.[0]))
+  return views.get(relation) === digest
 }
 
 /** Writes a relation's schema and name in the place of a query's two parameters. */

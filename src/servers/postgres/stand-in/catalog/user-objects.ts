@@ -1,5 +1,4 @@
 /** Tables, keys and indexes of a database as PostgreSQL sees them, from the lists of its engine. */
-import { notesOfView, withoutNotes } from '../../../../sql/view-notes.ts'
 import { quotientsOfView } from '../../../../sql/view-quotients.ts'
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import {
@@ -266,10 +265,7 @@ function readRelations(
       rows: Number(object['estimated_size'] ?? -1),
       bytes,
       comment: bytes === null ? read.comment : null,
-      definition:
-        kind === 'v'
-          ? withoutNotes(String(object['sql'])).replace(/^CREATE VIEW .*? AS /s, ' ')
-          : null,
+      definition: kind === 'v' ? String(object['sql']).replace(/^CREATE VIEW .*? AS /s, ' ') : null,
     })
   }
   objects.tables.forEach((object, at) => add(object, 'r', tables[at] as Table))
@@ -277,14 +273,8 @@ function readRelations(
   for (const view of objects.views) {
     const name = nameOf(view, 'view_name')
     const quotients = quotientsOfView(String(view['sql']))
-    const listed = readColumns(columnsOf.get(qualified(name)) ?? [])
-    const notes = notesOfView(
-      String(view['sql']),
-      listed.map(({ type }) => type),
-    )
-    const columns = listed.map((column, at) => ({
+    const columns = readColumns(columnsOf.get(qualified(name)) ?? []).map((column, at) => ({
       ...column,
-      ...notes[at],
       isQuotient: quotients.includes(at + 1),
     }))
     add(view, 'v', { ...name, columns, comment: textOrNull(view['comment']) })

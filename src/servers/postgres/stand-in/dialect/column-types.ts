@@ -27,12 +27,11 @@ import {
   TABLE_RECORD_QUERY,
   VIEW_DEFINITION_QUERY,
 } from '../../../../sql/table-record.ts'
-import { notesDigest, notesOfView } from '../../../../sql/view-notes.ts'
 import { quotientsOfView, viewDigest } from '../../../../sql/view-quotients.ts'
 import { textRows } from '../catalog/engine-objects.ts'
 import { changesRows, userTriggersQuery } from './schema/foreign-keys.ts'
 import { numberedColumns } from './schema/sequence-draws.ts'
-import type { ColumnNotes, TableRecord } from './schema/tables.ts'
+import type { TableRecord } from './schema/tables.ts'
 import type { Relation } from './typed/context.ts'
 import { asQuotient } from './typed/stored-quotients.ts'
 import { typeOfColumn } from './typed/types.ts'
@@ -170,25 +169,15 @@ export class ColumnTypes {
     const record = parseTableRecord<TableRecord>(comment)
     const notes = record?.columns ?? []
     const noted = new Map(notes.map((each) => [each.name, each]))
-    const noteworthy = isOlder ? /^DOUBLE/ : /^(?:DOUBLE|VARCHAR|JSON)/
-    const mayHaveNotes =
-      !isType && row === undefined && fields.some(({ sqlType }) => noteworthy.test(sqlType))
-    const [view] = mayHaveNotes
+    const isViewOfFloats =
+      !isType && row === undefined && fields.some(({ sqlType }) => sqlType.startsWith('DOUBLE'))
+    const [view] = isViewOfFloats
       ? (await textRows(await ask(VIEW_DEFINITION_QUERY, recordParameters(name)))).flat()
       : []
-    const viewMark = mayHaveNotes
-      ? columnsMark({
-          kind: 'view',
-          relation: name,
-          digest: viewDigest(view),
-          record: notesDigest(view),
-        })
+    const viewMark = isViewOfFloats
+      ? columnsMark({ kind: 'view', relation: name, digest: viewDigest(view) })
       : ''
     const quotients = quotientsOfView(view)
-    const ofView = notesOfView(
-      view,
-      fields.map(({ sqlType }) => sqlType),
-    )
     const assumed = { relation: name, digest: columnsDigest(fields) }
     const definition = isOlder ? undefined : definitionDigest(sql)
     const relation: KnownRelation = {
@@ -197,7 +186,7 @@ export class ColumnTypes {
           declared,
           hasAsciiCase,
           isQuotient = quotients.includes(at + 1),
-        }: ColumnNotes = noted.get(each.name) ?? ofView[at] ?? {}
+        } = noted.get(each.name) ?? {}
         const type = { ...typeOfColumn(each.sqlType, declared), hasAsciiCase }
         return {
           name: each.name,

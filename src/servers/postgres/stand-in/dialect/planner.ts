@@ -194,15 +194,12 @@ export class Planner {
         ? await this.#untranslated(text === sql ? sql : await this.#qualified(text))
         : await this.#planResolved(text, asked, text === sql ? statement : null)
       const record =
-        statement === null ? undefined : recordOfNewTable(text, resolved, plan.typed?.notes)
+        statement === null ? undefined : recordOfNewTable(text, resolved, plan.typed?.quotients)
       // Engines before 0.5 do not check that the table is new, so it could lose its record.
       const isNew =
         record !== undefined && !inspection.postgresServers.ownerOf(database).hasOlderCopies
       const afterwards = isNew ? await this.#qualified(record) : undefined
-      const isLost =
-        record !== undefined &&
-        !isNew &&
-        plan.typed?.notes?.some((each) => each.isQuotient) === true
+      const isLost = record !== undefined && !isNew && (plan.typed?.quotients?.length ?? 0) > 0
       const warnings = [
         ...(resolved.warnings ?? []),
         ...(plan.warnings ?? []),

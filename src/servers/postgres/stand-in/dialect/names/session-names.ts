@@ -8,7 +8,6 @@ import { SessionError } from '../../../session-error.ts'
 import type { CatalogSession, StatementPlan } from '../../catalog/types.ts'
 import type { Ask, ColumnTypes, KnownNames } from '../column-types.ts'
 import { firstRecord } from '../schema/table-sql.ts'
-import type { TableRecord } from '../schema/tables.ts'
 import { nameParts, StatementText } from '../syntax/statement-text.ts'
 import { nameSql } from '../typed/sql-text.ts'
 import type { NameUse } from './name-uses.ts'
@@ -77,11 +76,11 @@ export function forClient(
   return { ...plan, sql, originOf, resolved: { sql: text.toString(), values } }
 }
 
-/** Returns the statement that records any quoted names and types of `CREATE TABLE … AS`. */
+/** Returns the statement that records any quoted names and quotients of `CREATE TABLE … AS`. */
 export function recordOfNewTable(
   sql: string,
   { newTable, quoted }: Resolved,
-  notes: TableRecord['columns'] = [],
+  quotients: readonly string[] = [],
 ): string | undefined {
   if (newTable === null || firstWord(sql, 'duckdb') !== 'CREATE') return undefined
   const text = new StatementText(sql)
@@ -89,7 +88,7 @@ export function recordOfNewTable(
     kind === 'name' ? nameParts(text.written(at)) : [],
   )
   const names = [...new Set([...own, ...quoted])].filter((name) => /[A-Z]/.test(name))
-  return names.length + notes.length === 0
+  return names.length + quotients.length === 0
     ? undefined
-    : firstRecord({ schema: newTable[0], name: newTable[1] }, names, notes)
+    : firstRecord({ schema: newTable[0], name: newTable[1] }, names, quotients)
 }

@@ -18,8 +18,7 @@ export function hasPostgresRules({ schema, columns, constraints }: Table): boole
     columns.some(
       ({ sequence, declared }) =>
         sequence !== undefined ||
-        (declared !== undefined &&
-          (declared.schema ?? declared.isRounded ?? declared.isCopied) === undefined),
+        (declared !== undefined && (declared.schema ?? declared.isRounded) === undefined),
     ) || constraints.some(({ reference }) => (reference?.keptBy ?? 'engine') !== 'engine')
   )
 }

@@ -50,8 +50,7 @@ export function typeChecks(column: Column): string[] {
 
 /** Returns the check for the length of `varchar(n)`, which DuckDB itself ignores. */
 function lengthCheck({ name, declared, isGenerated }: Column): string[] {
-  if (declared?.size === undefined || declared.isArray || declared.isCopied || isGenerated)
-    return []
+  if (declared?.size === undefined || declared.isArray || isGenerated) return []
   if (declared.name !== 'varchar' && declared.name !== 'bpchar') return []
   const type = declared.name === 'varchar' ? 'character varying' : 'character'
   const message = `value too long for type ${type}(${declared.size})`
@@ -152,8 +151,9 @@ function isDerived(table: Table, { name, kind, columns, isUnnamed }: Constraint)
 export function firstRecord(
   table: TableName,
   quoted: readonly string[],
-  columns: TableRecord['columns'],
+  quotients: readonly string[],
 ): string {
+  const columns = quotients.map((name) => ({ name, isQuotient: true }))
   const postgres: TableRecord = { comment: null, columns, constraints: [], indexes: [], quoted }
   return commentOn(`TABLE ${qualified(table)}`, JSON.stringify({ postgres }))
 }

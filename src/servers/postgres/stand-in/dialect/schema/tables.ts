@@ -38,8 +38,6 @@ export interface DeclaredType {
   readonly isExact?: true
   /** Marks the precision of a timestamp that was declared under DuckDB's rules. */
   readonly isRounded?: true
-  /** Marks a type from `CREATE TABLE … AS`, which has no check and chooses no rules. */
-  readonly isCopied?: true
   /** Schema of an enum. */
   readonly schema?: string | undefined
 }

@@ -78,6 +78,8 @@ export interface Context extends Environment {
   readonly witnessed: Set<string>
   /** The aliases in FROM whose intervals a subquery reads: see outer-intervals.ts. */
   readonly correlated: Set<string>
+  /** The columns of a new table that hold quotients. */
+  readonly quotients: string[]
   /** These record a difference of the kinds `plain`, `unusual`, `rounded` and `remark`. */
   readonly differs: Report
   readonly mayDiffer: Report

@@ -1,5 +1,4 @@
 /** Finds those types of a query's columns that DuckDB does not tell apart. */
-import type { TypeNote } from '../../../../../sql/view-notes.ts'
 import type { DeclaredType } from '../schema/tables.ts'
 import { isArray, itemOf, type SqlType } from './types.ts'
 
@@ -10,14 +9,4 @@ export function declaredOf(type: SqlType): DeclaredType | undefined {
     `${name} ${declared}`,
   )
   return isKept ? { name: declared, size, isArray: isArray(type) } : undefined
-}
-
-/** Returns what a view or a new table records of a type. A plain `varchar` behaves as `text`. */
-export function noteOf(type: SqlType): TypeNote {
-  const declared = declaredOf(type)
-  const isPlain = declared?.name === 'varchar' && declared.size === undefined
-  return {
-    declared: isPlain ? undefined : declared,
-    hasAsciiCase: type.hasAsciiCase === true || undefined,
-  }
 }

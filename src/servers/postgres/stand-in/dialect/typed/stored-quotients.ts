@@ -3,10 +3,8 @@
  * must remember which columns are quotients. A table's record says so. For views, see
  * sql/view-quotients.ts.
  */
-import { withNotes } from '../../../../../sql/view-notes.ts'
 import { withQuotientsNamed } from '../../../../../sql/view-quotients.ts'
 import type { Difference, Query, Relation } from './context.ts'
-import { noteOf } from './declared-types.ts'
 import { sqlOf } from './subqueries.ts'
 import { isApproximate, type SqlType } from './types.ts'
 
@@ -30,11 +28,10 @@ export function withFloats(relation: Relation): Relation {
 }
 
 /** Returns the positions, from 1, of the columns that a DOUBLE approximates. */
-function quotientsOf({ columns }: Query): number[] {
+export function quotientsOf({ columns }: Query): number[] {
   return columns.flatMap(({ type }, at) => (isApproximate(type) ? at + 1 : []))
 }
 
 export function viewQuery(query: Query): string {
-  const notes = query.columns.map(({ type }) => noteOf(type))
-  return withQuotientsNamed(withNotes(sqlOf(query), notes), quotientsOf(query))
+  return withQuotientsNamed(sqlOf(query), quotientsOf(query))
 }

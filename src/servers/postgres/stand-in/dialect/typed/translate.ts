@@ -5,7 +5,7 @@
  */
 import type { QueryValue } from '../../../../../query-protocol/core/query-value.ts'
 import { SessionError } from '../../../session-error.ts'
-import type { DeclaredType, TableRecord } from '../schema/tables.ts'
+import type { DeclaredType } from '../schema/tables.ts'
 import { type Fields, findAll, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { assign, output } from './casts.ts'
 import { checkDistinct } from './columns.ts'
@@ -19,7 +19,7 @@ import {
   type Scope,
   unsupportedSyntax,
 } from './context.ts'
-import { declaredOf, noteOf } from './declared-types.ts'
+import { declaredOf } from './declared-types.ts'
 import { translateExpression } from './expressions.ts'
 import { fitsUnbounded } from './numerics.ts'
 import { OPERATOR_FUNCTIONS } from './operator-functions.ts'
@@ -31,9 +31,9 @@ import { relationName, renamed, UnknownColumns } from './statements/from.ts'
 import { ownChangeWarnings } from './statements/own-changes.ts'
 import { translateQuery } from './statements/query.ts'
 import { checkSequenceCalls, sequenceCallsIn } from './statements/sequence-calls.ts'
-import { QUOTIENT_AS_FLOAT, viewQuery, withFloats } from './stored-quotients.ts'
+import { QUOTIENT_AS_FLOAT, quotientsOf, viewQuery, withFloats } from './stored-quotients.ts'
 import { sqlOf, withColumns } from './subqueries.ts'
-import { arrayOf, isApproximate, isArray, isOffered, itemOf, UNBOUNDED } from './types.ts'
+import { arrayOf, isArray, isOffered, itemOf, UNBOUNDED } from './types.ts'
 
 export interface Translation {
   /** Null if DuckDB gets the statement as its own. */
@@ -42,17 +42,14 @@ export interface Translation {
   /** The types of the client's parameters. */
   readonly typeIds: readonly number[]
   readonly warnings: readonly Difference[]
-  /** The columns of a new table whose types DuckDB does not keep. */
-  readonly notes?: TableRecord['columns'] | undefined
+  readonly quotients?: Context['quotients'] | undefined
   /** Whether each column of the result is `jsonb` or an array of it. */
   readonly areJsonb?: readonly boolean[] | undefined
   /** The type of each column of the result, where DuckDB has another. */
   readonly declared?: ReadonlyArray<DeclaredType | undefined> | undefined
 }
 
-type WrittenStatement = Pick<Translation, 'areJsonb' | 'declared' | 'notes'> & {
-  readonly sql: string
-}
+type WrittenStatement = Pick<Translation, 'areJsonb' | 'declared'> & { readonly sql: string }
 
 const QUERY_KINDS = ['SelectStmt', ...CHANGE_KINDS]
 const KINDS = [...QUERY_KINDS, 'ViewStmt', 'CreateTableAsStmt', 'ExplainStmt']
@@ -106,6 +103,7 @@ export function beginTranslation(
     intervals: new Map(),
     witnessed: new Set(),
     correlated: new Set(),
+    quotients: [],
     hasWideColumn: false,
     differs: report('plain'),
     mayDiffer: report('unusual'),
@@ -158,7 +156,7 @@ function translateTyped(
 ): Translation {
   const isView = unwrap(statement)[0] === 'ViewStmt'
   const [scope, differences] = beginTranslation(environment, client, isView)
-  const { parameters, mayDiffer } = scope.context
+  const { parameters, mayDiffer, quotients } = scope.context
   let written: Pick<Translation, 'values' | keyof WrittenStatement> = {
     sql: null,
     values: client.values ?? [],
@@ -168,6 +166,7 @@ function translateTyped(
     // FROM is written before the expressions that turn out to need another column in it.
     if (scope.context.witnessed.size + scope.context.correlated.size > 0) {
       differences.clear()
+      quotients.length = 0
       draft = writeStatement(statement, scope)
     }
     written = { ...draft, ...parameters.finish(draft.sql) }
@@ -183,13 +182,13 @@ function translateTyped(
   const warnings = [...differences.values()]
   const refused = warnings.find(({ kind }) => kind === 'plain')
   if (refused !== undefined && (isView || mayChangeData(statement))) throw refusalOf(refused)
-  return { ...written, typeIds: parameters.typeIds, warnings }
+  return { ...written, typeIds: parameters.typeIds, warnings, quotients }
 }
 
 function writeStatement(statement: unknown, scope: Scope): WrittenStatement {
   const [kind, fields] = unwrap(statement)
   if (kind === 'ViewStmt') return { sql: viewSql(fields, scope) }
-  if (kind === 'CreateTableAsStmt') return newTableOf(fields, scope)
+  if (kind === 'CreateTableAsStmt') return { sql: newTableSql(fields, scope) }
   if (kind === 'ExplainStmt')
     return { sql: `EXPLAIN ${explainOptions(fields)}${writeStatement(fields['query'], scope).sql}` }
   const query = withColumns(translateQuery(statement, scope), (each) => output(each, scope.context))
@@ -237,7 +236,7 @@ function storedQuery(fields: Fields, scope: Scope): Query {
   return query
 }
 
-function newTableOf(fields: Fields, scope: Scope): WrittenStatement {
+function newTableSql(fields: Fields, scope: Scope): string {
   const [into, { context }] = [fields['into'] as Fields, scope]
   expectOnly(fields, 'query into objtype if_not_exists')
   expectOnly(into, 'rel colNames onCommit skipData')
@@ -252,16 +251,9 @@ function newTableOf(fields: Fields, scope: Scope): WrittenStatement {
       ? assign(value, isArray(value.type) ? arrayOf(UNBOUNDED) : UNBOUNDED, context)
       : value
   })
-  const notes = renamed(query.columns, into['colNames']).flatMap(
-    ({ name, type }): TableRecord['columns'] => {
-      if (isApproximate(type)) return [{ name, isQuotient: true }]
-      const { declared, hasAsciiCase } = noteOf(type)
-      if ((declared ?? hasAsciiCase) === undefined) return []
-      return [{ name, declared: declared && { ...declared, isCopied: true }, hasAsciiCase }]
-    },
-  )
+  const columns = renamed(query.columns, into['colNames'])
+  context.quotients.push(...quotientsOf(query).map((at) => columns[at - 1]?.name ?? ''))
   const head = headSql(into['rel'], into['colNames'], scope)
   const rows = into['skipData'] === true ? `SELECT * FROM (${sqlOf(query)}) LIMIT 0` : sqlOf(query)
-  const sql = `CREATE TABLE ${fields['if_not_exists'] === true ? 'IF NOT EXISTS ' : ''}${head} AS ${rows}`
-  return { sql, notes }
+  return `CREATE TABLE ${fields['if_not_exists'] === true ? 'IF NOT EXISTS ' : ''}${head} AS ${rows}`
 }
