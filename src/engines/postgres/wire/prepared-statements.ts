@@ -13,8 +13,10 @@ export interface PreparedStatement {
   /** Empty until the statement is prepared under a name at the server. */
   name: string
   description: ResultDescription | null
-  /** The OIDs that the server has given its parameters. */
-  parameterTypes: readonly number[]
+  /** The server's last messages about its parameters and columns, and when they came. */
+  parameters: string
+  columns: string
+  describedMs: number
   /** The statement was used since the last eviction scan. */
   wasUsed: boolean
 }
@@ -34,7 +36,14 @@ export class PreparedStatements {
       return known
     }
     if (this.#known.size >= STATEMENTS_MAX) this.#makeRoom()
-    const added = { name: '', description: null, parameterTypes: [], wasUsed: false }
+    const added = {
+      name: '',
+      description: null,
+      parameters: '',
+      columns: '',
+      describedMs: 0,
+      wasUsed: false,
+    }
     this.#known.set(key, added)
     return added
   }
@@ -50,6 +59,18 @@ export class PreparedStatements {
   /** Returns the names of evicted statements, which must be closed at the server. */
   takeForgotten(): readonly string[] {
     return this.#forgotten.length === 0 ? this.#forgotten : this.#forgotten.splice(0)
+  }
+
+  /** Takes a new description of the text. A named statement with another one is outdated. */
+  handleDescribed(
+    statement: PreparedStatement,
+    part: 'parameters' | 'columns',
+    body: Buffer,
+  ): void {
+    const described = body.toString('latin1')
+    if (statement.name !== '' && statement[part] !== described) this.forget(statement)
+    statement[part] = described
+    statement.describedMs = performance.now()
   }
 
   /** Forgets a statement that is outdated, or that the server may have lost. */

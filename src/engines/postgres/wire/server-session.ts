@@ -18,7 +18,6 @@ import {
 } from './message-reader.ts'
 import { textAt } from './message-fields.ts'
 import type { BoundStatement } from '../parameters.ts'
-import { mayReadOtherwise, readParameterTypes } from './inferred-types.ts'
 import { MessageWriter } from './message-writer.ts'
 import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts'
 import { guarded } from '../../../base/background.ts'
@@ -49,6 +48,8 @@ const RESETS = ['SET SESSION AUTHORIZATION DEFAULT', 'RESET ALL', 'CLOSE ALL', '
 const CLEAN_UP = `SELECT WHERE CASE WHEN pg_catalog.num_nulls(pg_catalog.pg_advisory_unlock_all(), pg_catalog.setseed($1)) >= 0
   THEN EXISTS (SELECT FROM pg_catalog.pg_prepared_statement() WHERE from_sql) END`
 const CLEAN_UP_NAME = 'reedbase_clean_up'
+/** After this time a read is parsed anew once, since a migration may have changed its types. */
+const INFERRED_TYPES_MS = 1_000
 /** All sessions share one writer, because writing is synchronous. */
 const writer = new MessageWriter()
 const BEGIN = writer.command('BEGIN READ ONLY').take()
@@ -69,8 +70,6 @@ interface Read extends Exchange {
   readonly prepared: PreparedStatement | null
   /** An earlier run has prepared it, and the server may not know it any more. */
   wasPrepared: boolean
-  /** The prepared statement has other types than a fresh Parse, so that its answer is dropped. */
-  hasOldTypes: boolean
   /** The server has taken the parameters of the command that runs, or that has failed. */
   isBound: boolean
   /** Commands that have yet to complete before the reset begins. */
@@ -142,7 +141,6 @@ export class ServerSession implements MessageHandler {
       receiver,
       prepared: this.#isOwn ? this.#prepared.get(statement.sql, statement.types) : null,
       wasPrepared: false,
-      hasOldTypes: false,
       isBound: false,
       commands: 0,
       error: null,
@@ -203,9 +201,10 @@ export class ServerSession implements MessageHandler {
     const { prepared, statement, receiver } = run
     const { sql, values, types } = statement
     if (prepared !== null && prepared.name !== '' && prepared.description !== null) {
-      // The locks of this Parse keep a migration from coming between it and the run.
-      if (mayReadOtherwise(statement, prepared.parameterTypes))
-        writer.parse('', sql, types).describeStatement('')
+      if (types.includes(0) && performance.now() - prepared.describedMs > INFERRED_TYPES_MS) {
+        writer.parse('', sql, types).describeStatement('').bind('', values).execute()
+        return
+      }
       run.wasPrepared = true
       receiver.description = prepared.description
     } else {
@@ -227,9 +226,8 @@ export class ServerSession implements MessageHandler {
 
   handleRows(messages: Buffer, rows: number): void {
     const run = this.#run
-    const read = run !== null && 'statement' in run ? run : null
-    if (read?.commands === 0) this.isDirty = this.#isOwn
-    else if (read?.hasOldTypes !== true) run?.receiver.handleRows?.(messages, rows)
+    if (run !== null && 'statement' in run && run.commands === 0) this.isDirty = this.#isOwn
+    else run?.receiver.handleRows?.(messages, rows)
   }
 
   handleMessage(type: string, body: Buffer): void {
@@ -253,11 +251,9 @@ export class ServerSession implements MessageHandler {
 
   #handleRead(run: Read, type: string, body: Buffer): void {
     if (run.error === null && (type === '2' || type === 'C')) run.isBound = type === '2'
-    if (type === 't' && run.prepared !== null) {
-      const types = readParameterTypes(body)
-      run.hasOldTypes = run.wasPrepared && types.join() !== run.prepared.parameterTypes.join()
-      run.prepared.parameterTypes = types
-    } else if (type === 'T' && !run.wasPrepared) this.#describe(run, { columns: readColumns(body) })
+    if ((type === 't' || type === 'T') && run.prepared !== null)
+      this.#prepared.handleDescribed(run.prepared, type === 't' ? 'parameters' : 'columns', body)
+    if (type === 'T') this.#describe(run, { columns: readColumns(body) })
     else if (type === 'n') this.#describe(run, NO_COLUMNS)
     else if (type === 'C' || type === 'I') run.commands = Math.max(0, run.commands - 1)
     else if (type === 'E' && run.commands === 0) this.isDirty = true
@@ -284,11 +280,11 @@ export class ServerSession implements MessageHandler {
       this.#hasCleanUp = this.#isOwn && !this.isDirty
       if (error === null) this.owesReset = false
     }
-    if ((error !== null || run.hasOldTypes) && prepared !== null && prepared.name !== '') {
+    if (error !== null && prepared !== null && prepared.name !== '') {
       // The server may or may not still have the statement.
       this.#prepared.forget(prepared)
-      if (wasPrepared && (error === null || isOutdated(error, run))) {
-        Object.assign(run, { wasPrepared: false, hasOldTypes: false, error: null })
+      if (wasPrepared && isOutdated(error, run.isBound)) {
+        Object.assign(run, { wasPrepared: false, error: null })
         this.#sendRead(run)
         return
       }
@@ -306,12 +302,10 @@ export class ServerSession implements MessageHandler {
 
 /**
  * Whether the server has lost the prepared statement, or a table change has altered its columns or
- * may have outdated the types of its parameters. In all cases the reader has got no row.
+ * may have outdated the types of its parameters. In all cases the statement did not run.
  */
-function isOutdated(error: Error, { isBound, hasOldTypes }: Read): boolean {
+function isOutdated(error: Error, isBound: boolean): boolean {
   const { code, routine } = error as pg.DatabaseError
-  // A read that was cancelled, or whose server stops, must not start again.
-  if (hasOldTypes) return code?.startsWith('57') !== true
   // Invalid values, checks of domains, missing operators and dropped types.
   if (!isBound && /^(?:22|23|42|XX000)/.test(code ?? '')) return true
   return code === '26000' || (code === '0A000' && routine === 'RevalidateCachedQuery')

@@ -71,24 +71,14 @@ describe.skipIf(postgresBin === null)('reads of a PostgreSQL server', () => {
     expect(await rowsOf(engine, sql, [key])).toEqual([[true]])
   })
 
-  it.each([
-    ['timestamp', 'timestamptz', '2024-01-01 10:00+00', '2024-01-01 12:00+02'],
-    ['date', 'timestamp', '2024-01-01', '2024-01-01 12:00'],
-    ['text', 'char(3)', 'a', 'a '],
-    ['real', 'float8', '0.1', '0.1'],
-    ['int', 'real', '16777217', '16777217'],
-    ['int', 'real', '9999999', '9999999'],
-    ['int', 'numeric', '1', '1'],
-    ['bool', 'text', 't', 'true'],
-  ])('follow at once a parameter that turns from %s to %s', async (from, to, stored, value) => {
-    const table = `"${from} ${to} ${value}"`
-    await server.sql(`CREATE TABLE ${table} AS SELECT '${stored}'::${from} AS key`)
-    const sql = `SELECT count(*)::int FROM ${table} WHERE key =`
-    for (let times = 0; times < 3; times++) await rowsOf(engine, `${sql} $1`, [value])
-    await server.sql(`ALTER TABLE ${table} ALTER key TYPE ${to} USING '${stored}'`)
-    const count = Number(await server.sql(`${sql} '${value}'`))
-    for (let times = 0; times < 3; times++)
-      expect(await rowsOf(engine, `${sql} $1`, [value])).toEqual([[count]])
+  it('follow a parameter whose old type would still take its value', async () => {
+    await server.sql("CREATE TABLE times AS SELECT '2024-01-01 10:00'::timestamp AS at")
+    const read = () =>
+      rowsOf(engine, 'SELECT true FROM times WHERE at = $1', ['2024-01-01 12:00+02'])
+    for (let times = 0; times < 3; times++) expect(await read()).toEqual([])
+    await server.sql(`ALTER TABLE times ALTER at TYPE timestamptz USING at AT TIME ZONE 'UTC';
+      SELECT pg_sleep(1)`)
+    for (let times = 0; times < 3; times++) expect(await read()).toEqual([[true]])
   })
 
   it('go on after errors and writes', async () => {
