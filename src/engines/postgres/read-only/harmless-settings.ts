@@ -45,11 +45,3 @@ export function isHarmlessSetting(name: string): boolean {
 export function isUtf8(encoding: string): boolean {
   return /^\W*(?:utf\W?8|unicode)\W*$/i.test(encoding)
 }
-
-/** Whether a text in this encoding is known to have its ASCII characters just where UTF-8 has. */
-export function keepsAscii(encoding: string): boolean {
-  const name = encoding.replace(/[\W_]/g, '')
-  return (
-    isUtf8(name) || /^(?:latin\d+|iso8859\d+|koi8[ru]?|win(?:dows)?(?:125\d|866|874))$/i.test(name)
-  )
-}

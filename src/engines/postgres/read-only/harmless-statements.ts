@@ -5,13 +5,7 @@
 import { namesIn } from '../statements/code-text.ts'
 import { type Tree, unwrap } from '../statements/statement-facts.ts'
 import { RUNS_SQL } from './harmless-code.ts'
-import {
-  FIXED_SETTINGS,
-  isHarmlessSetting,
-  isUtf8,
-  keepsAscii,
-  patternOf,
-} from './harmless-settings.ts'
+import { FIXED_SETTINGS, isHarmlessSetting, isUtf8, patternOf } from './harmless-settings.ts'
 
 /** A statement whose text is harmless. The code behind its names has yet to be checked. */
 export interface Harmless {
@@ -25,8 +19,6 @@ export interface Harmless {
   readonly executes: boolean
   /** It may set `client_encoding` to something other than UTF-8. */
   readonly changesEncoding: boolean
-  /** In that encoding, a byte of another character may look like one of ASCII. */
-  readonly blursAscii?: true
 }
 
 type Check = (tree: Tree) => boolean
@@ -95,7 +87,6 @@ export function screen(statement: unknown): Harmless | undefined {
     ends: discards || END.test(String(tree['kind'])),
     executes: kind === 'ExecuteStmt',
     changesEncoding: setsEncoding && !isUtf8(valueOf(tree)),
-    ...(setsEncoding && !keepsAscii(valueOf(tree)) && { blursAscii: true }),
   }
 }
 

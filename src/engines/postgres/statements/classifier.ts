@@ -11,7 +11,6 @@ import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
 import { CodeCatalog, type CodeQuery } from './code-catalog.ts'
 import { Effect, stateShownBy } from './code-map.ts'
-import { NOT_UTF8 } from './foreign-names.ts'
 import { namesIn } from './code-text.ts'
 import type { SharedParser } from './shared-parsers.ts'
 import type { StatementFacts } from './statement-facts.ts'
@@ -180,8 +179,6 @@ export class StatementClassifier {
 
   async #areReads(functions: readonly string[]): Promise<boolean> {
     if (functions.length === 0) return true
-    if (functions.some((name) => name.includes(NOT_UTF8)))
-      return await this.#code.areReads(functions)
     await this.#code.effectsOf({ functions, tables: [] })
     if (this.#functionsMap !== this.#code.map) this.#functions.forget()
     this.#functionsMap = this.#code.map

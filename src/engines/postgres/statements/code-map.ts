@@ -13,7 +13,6 @@ import {
   settingsIn,
   transactionSettingsIn,
 } from './code-text.ts'
-import { foreignAlias, knownAs } from './foreign-names.ts'
 import { ROLE_SETTING, serverFor } from './statement-kinds.ts'
 import { HARMLESS_VOLATILE } from './statement-policy.ts'
 
@@ -149,13 +148,11 @@ export class CodeMap {
     for (const [kind, written, code] of objects) {
       const name = written.toLowerCase()
       const key = keyOf(kind, name)
-      const alias = foreignAlias(written)
-      if (alias !== name) for (const end of ['', '(', '!']) uses(alias + end, name + end)
       if (kind === 'primary') this.#add(key, Effect.needsPrimary)
       if (mayDoAnything(kind, name, code)) this.#add(key, Effect.runs)
       if (kind === 'trigger') this.#add(key, Effect.tiesTransaction)
       if (kind === 'volatile' && (withBody.has(written) || !HARMLESS_VOLATILE.has(name))) {
-        this.#volatile.add(name).add(alias)
+        this.#volatile.add(name)
         // Behind a view it may lock a table, or catch the replica's refusal of its write.
         this.#add(key, Effect.tiesTransaction)
       }
@@ -211,7 +208,7 @@ export class CodeMap {
 
   /** Whether a function of this name may write. */
   isVolatile(name: string): boolean {
-    return this.#volatile.has(knownAs(name))
+    return this.#volatile.has(name)
   }
 
   /** The effects of `row.name`, if it may call code that ties a transaction to its server. */
@@ -262,10 +259,8 @@ export class CodeMap {
   /** The effects of a statement with these names. */
   effectsOf(names: Iterable<string>, isWriting = false): number {
     let effects = this.#unnamed
-    for (const written of names) {
-      const name = knownAs(written)
+    for (const name of names)
       effects |= this.#effectsOf(name) | (isWriting ? (this.#effects.get(changeOf(name)) ?? 0) : 0)
-    }
     return effects
   }
 }

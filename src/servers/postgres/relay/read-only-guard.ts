@@ -10,10 +10,8 @@ import {
   FIXED_SETTINGS,
   isHarmlessSetting,
   isUtf8,
-  keepsAscii,
 } from '../../../engines/postgres/read-only/harmless-settings.ts'
 import type { Harmless } from '../../../engines/postgres/read-only/harmless-statements.ts'
-import { NOT_UTF8 } from '../../../engines/postgres/statements/foreign-names.ts'
 import { statementAt, textAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
@@ -31,8 +29,7 @@ type Settings = ReadonlyMap<string, string>
 /** Marks whose meaning can change if the server splits the bytes into other characters. */
 const QUOTING = /\\'|\$(?!\d)/
 const NOT_ASCII = /[^\0-\x7f]/
-/** The parser truncates a name to 63 bytes, which could remove a later replacement character. */
-const ASCII_START_MAX = 58
+const NOT_UTF8 = '\ufffd'
 
 export interface ReadOnlyGuardDeps {
   readonly statements: Pick<StatementAccess, 'find'>
@@ -56,8 +53,6 @@ export class ReadOnlyGuard {
   #hasEnded = false
   #hasPreparedReset = false
   #hasOtherEncoding = false
-  /** The session may use an encoding such as SJIS, in which the parser cannot find names. */
-  #blursAscii = false
   /** The statement of the message that was judged last. */
   #judged = ''
   /** The version for the current batch, once a statement has needed it. */
@@ -70,7 +65,7 @@ export class ReadOnlyGuard {
     for (const [name, value] of own) {
       if (!isHarmlessSetting(name))
         throw new SettingError('42501', `a read-only user may not set the parameter "${name}"`)
-      if (name.toLowerCase() === 'client_encoding') this.#handleEncoding(value)
+      if (name.toLowerCase() === 'client_encoding' && !isUtf8(value)) this.#hasOtherEncoding = true
     }
     this.settings = new Map([...own, ...FIXED_SETTINGS])
   }
@@ -84,7 +79,7 @@ export class ReadOnlyGuard {
     const isUndone = [...FIXED_SETTINGS.keys()].some((name) => reported?.get(name) === 'off')
     this.#isReset = isUndone || (this.#isReset && !isIdle)
     if (isIdle) this.#hasEnded = isUndone
-    this.#handleEncoding(reported?.get('client_encoding') ?? 'UTF8')
+    if (!isUtf8(reported?.get('client_encoding') ?? 'UTF8')) this.#hasOtherEncoding = true
     this.#version = undefined
     const batch = firstBatch(messages)
     const parsed = new Map<string, string>()
@@ -98,12 +93,6 @@ export class ReadOnlyGuard {
       parts.push(passes ? message : refused(message))
     }
     return Buffer.concat([...parts, messages.subarray(batch.length)])
-  }
-
-  #handleEncoding(encoding: string): void {
-    if (isUtf8(encoding)) return
-    this.#hasOtherEncoding = true
-    this.#blursAscii ||= !keepsAscii(encoding)
   }
 
   /** `parsed` has the statements that the batch has prepared so far. */
@@ -143,7 +132,6 @@ export class ReadOnlyGuard {
       this.#isReset ||= resets || (executes && this.#hasPreparedReset)
       this.#hasEnded ||= (ends || executes) && (isBound || this.#isReset)
       this.#hasOtherEncoding ||= changesEncoding
-      this.#blursAscii ||= statement.blursAscii === true
     }
     this.#hasEnded ||= isBound && sql === ''
     return true
@@ -167,20 +155,18 @@ export class ReadOnlyGuard {
     const isForeign = this.#hasOtherEncoding ? NOT_ASCII.test(sql) : sql.includes(NOT_UTF8)
     if ((isForeign && QUOTING.test(sql)) || (this.#isReset && dependsOnStringSetting(sql)))
       return null
-    const findsNames = this.#hasOtherEncoding && !this.#blursAscii
-    if (isForeign && hasForeignName(sql, findsNames ? ASCII_START_MAX : 0)) return null
-    // Bytes of another encoding may happen to be valid UTF-8.
-    const kinds = await this.#kindsOf(isForeign ? sql.replace(/[^\0-\x7f]/g, NOT_UTF8) : sql)
+    // The catalog has the names in UTF-8, so it would not know these.
+    if (isForeign && hasForeignName(sql)) return null
+    const kinds = await this.#kindsOf(sql)
     const statements = kinds?.flatMap(({ harmless }) => harmless ?? []) ?? []
     return statements.length === kinds?.length ? statements : null
   }
 }
 
-/** Whether a name leaves ASCII, and does so no earlier than at the offset `from`. */
-function hasForeignName(sql: string, from: number): boolean {
+function hasForeignName(sql: string): boolean {
   const lexer = new SqlLexer(sql, 'postgres')
   while (lexer.next() !== null)
-    if (lexer.kind !== 'string' && lexer.text.search(NOT_ASCII) >= from) return true
+    if (lexer.kind !== 'string' && NOT_ASCII.test(lexer.text)) return true
   return false
 }
 

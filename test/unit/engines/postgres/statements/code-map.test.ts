@@ -67,13 +67,3 @@ it.each([
   ])
   expect((withTrigger.effectsOf(['items'], true) & Effect.runs) !== 0).toBe(runs)
 })
-
-it('finds the code behind a name in another encoding', () => {
-  const german = new CodeMap([
-    ['primary', 'Zähler', null],
-    ['write', 'bücher', 'pg_advisory_lock('],
-  ])
-  expect(german.effectsOf(['z\ufffdhler'])).toBe(Effect.needsPrimary)
-  expect(german.effectsOf(['b\ufffdcher'], true)).toBe(german.effectsOf(['bücher'], true))
-  expect(german.effectsOf(['b\ufffdcher', 'züge'])).toBe(0)
-})
