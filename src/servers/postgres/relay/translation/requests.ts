@@ -249,9 +249,14 @@ export class Requests {
       return false
     this.#session.tracker.handleText(marks, link)
     link.isProcessKnown ||= marks.asksProcess
-    if (this.#batchStart >= 0 && this.#session.tracker.needsLastval(marks))
-      this.#runFirst(this.#session.tracker.takeLastval(link))
+    this.#bringLastval(marks)
     return true
+  }
+
+  #bringLastval(marks: TextMarks): void {
+    const { tracker } = this.#session
+    if (this.#batchStart >= 0 && tracker.needsLastval(marks) && !this.#deps.link().isShared)
+      this.#runFirst(tracker.takeLastval(this.#deps.link()))
   }
 
   /** Runs a statement before the client's batch. A simple query would remove its unnamed one. */
@@ -282,6 +287,8 @@ export class Requests {
       describer,
     })
     this.#session.runs.handleParse(sql)
+    // Some drivers wait for the description, so their Bind comes after the batch has begun.
+    if (describer === 'client') this.#bringLastval(marks)
     if (marks.uses.length > 0) this.#useNamedIn(message)
     if (describer === 'relay')
       this.#replacement = Buffer.concat([

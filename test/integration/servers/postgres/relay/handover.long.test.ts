@@ -307,6 +307,22 @@ describe.skipIf(postgresBin === null)('a connection that passes to another clien
     expect([await one('SELECT last_id()'), await two('TABLE latest')]).toEqual(['3', '4'])
   })
 
+  it.each(['', 'a'])('brings lastval() along for a late Bind of "%s"', async (statement) => {
+    const [one, two] = [await WireSession.open(port, 'shop'), await open()]
+    onTestFinished(() => one.close())
+    const ids = await one.require('INSERT INTO notes DEFAULT VALUES RETURNING id')
+    await two('INSERT INTO notes DEFAULT VALUES')
+    const writes = watchWrites()
+    one.write(
+      wire.parse('SELECT lastval() + 0', statement),
+      wire.describeStatement(statement),
+      wire.flush(),
+    )
+    await until('the batch', () => writes().join().includes('lastval() + 0'))
+    const { values } = await one.send(wire.bind({ statement }), wire.execute(), wire.sync())
+    expect(values.map(String)).toEqual(ids)
+  })
+
   it('keeps lastval() after the table of a trigger is renamed', async () => {
     await server.sql(touch('INSERT INTO notes DEFAULT VALUES'))
     const [one, two] = [await open(), await open()]
