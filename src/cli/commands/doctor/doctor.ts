@@ -78,6 +78,7 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
     isNamed || configured.options === null || state.lastStart === null
       ? configured
       : await lastConfiguration(state.lastStart, dataDir)
+  const served = await servedNames(node.at(dataDir), state, options)
   const found = [
     ...(await host.softwareFindings()),
     finding,
@@ -88,16 +89,14 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
     ...(state.isAnswering
       ? [
           ...(await meshFindings(node.at(dataDir), options)),
+          ...discoveryFindings(options, served),
           ...(await servedTableFindings(node.at(dataDir), options?.databases ?? [], context)),
         ]
       : options === null
         ? []
         : await network.networkFindings({ ...options, dataDir })),
     ...folder.unmergedFindings(dataDir),
-    ...(await folder.leftCopyFindings(
-      dataDir,
-      await servedNames(node.at(dataDir), state, options),
-    )),
+    ...(await folder.leftCopyFindings(dataDir, served)),
     ...(options === null
       ? []
       : await access.httpAccessFindings(
@@ -136,6 +135,18 @@ async function servedNames(
     if (!(error instanceof MeshError) || node.signal.aborted) throw error
     return null
   }
+}
+
+/** Reports an entry `*` that has given the running node no database. */
+function discoveryFindings(
+  options: NodeOptions | null,
+  served: readonly string[] | null,
+): Finding[] {
+  if (options?.allDatabases === undefined || served === null) return []
+  const named = new Set(options.databases.map(({ name }) => name))
+  if (served.some((name) => !named.has(name))) return []
+  const remedy = "Check the server and the login in its URL. The node's log has the reason."
+  return [{ area: 'databases', level: 'warn', text: 'the entry * serves no database', remedy }]
 }
 
 /** Checks whether the next start would succeed. Connects to servers only if no node runs. */

@@ -6,6 +6,7 @@ import { promisify } from 'node:util'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createNode } from '../../../../src/index.ts'
+import { freePort } from '../../../support/processes/free-port.ts'
 import { type NodeProcess, TestMesh, until } from '../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 
@@ -267,4 +268,14 @@ describe.skipIf(postgresBin === null)('50 databases, three nodes and max_connect
       expect([...new Set(failures)]).toEqual([])
     },
   )
+})
+
+it('has the doctor warn of a * that serves nothing', async ({ onTestFinished }) => {
+  const mesh = await TestMesh.create()
+  onTestFinished(() => mesh.stop())
+  const node = await start(mesh, 'a', [
+    '--db',
+    `*=postgres://node@127.0.0.1:${await freePort()}/postgres`,
+  ])
+  expect((await node.process.rdb(['doctor'])).stdout).toContain('the entry * serves no database')
 })
