@@ -209,6 +209,8 @@ SELECT i, c, width_bucket(i / 100::float8, 0.1, 0.7, c), width_bucket(i / 100::f
 CREATE TABLE letters (c text COLLATE "C", t text, big text GENERATED ALWAYS AS (upper(c)) STORED)
 INSERT INTO letters (c, t) SELECT w, w FROM unnest('{éa bÉc,É,ς,σ,Σ,K,k,ſ,ᾼ,x%,-,],\\,""}'::text[]) w
 ALTER TABLE letters ADD UNIQUE (t)
+CREATE INDEX small ON letters (lower(c), upper(c))
+SELECT indexdef FROM pg_indexes WHERE indexname = 'small'
 SELECT t, upper(c), initcap(c), upper(c COLLATE "default"), c ~ '^\w', c ~* 'é|k', c ~* '[[:upper:]]', regexp_replace(c, '\W', '', 'g') FROM letters
 SELECT t, c ILIKE 'é%' ESCAPE '!', c NOT ILIKE 'xX%' ESCAPE 'X', c ILIKE '\' ESCAPE 'X', c ILIKE 'XXX%' ESCAPE 'X', t ILIKE 'é%' ESCAPE '!' FROM letters
 SELECT t, t ~* 'Σ', t ~* 'ς', t ~* 's|ᾳ|\u00e9', t ~* '^[^a-z]', t ~* '[k-]', t ~* '[]k]', t ~* '[Α-Ω]', t ~* '[\u03b1-\uffff]' FROM letters

@@ -35,7 +35,7 @@ export const STAY_REASONS = {
     nextStep: 'Begin transactions that only read with BEGIN READ ONLY.',
   },
   'transaction-mode': {
-    reason: 'the transaction was REPEATABLE READ, SERIALIZABLE or declared READ WRITE',
+    reason: 'the transaction was declared READ WRITE, or not known to be READ COMMITTED',
     nextStep: 'Use a plain BEGIN under READ COMMITTED where that is enough.',
   },
   clock: {

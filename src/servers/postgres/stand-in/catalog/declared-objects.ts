@@ -68,9 +68,15 @@ export function spellDefault(expression: string | null, { type }: ColumnType): s
   return `${type.name.startsWith('_') ? text.replace(/^'\[(.*)\]'$/s, "'{$1}'") : text}::${type.shown}`
 }
 
+/** Under the collation "C", `lower` and `upper` become a translation between two alphabets. */
+const ASCII_CASE = /translate\(([^,]+), '(a)b[c-y]{23}z', 'ab[c-y]{23}z'\)/gi
+
 export function spellKey(key: IndexKey): string {
   const column = keyColumn(key)
-  return column === null ? key.sql.replace(/^\((.*)\)$/s, '$1') : quoteName(column)
+  if (column !== null) return quoteName(column)
+  return key.sql
+    .replace(/^\((.*)\)$/s, '$1')
+    .replace(ASCII_CASE, (_, text, from) => `${from === 'A' ? 'lower' : 'upper'}(${text})`)
 }
 
 /** @param shownName spells the name of the referenced table */
