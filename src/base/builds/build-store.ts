@@ -24,7 +24,7 @@ const LOCKED_SUFFIX = '@locked'
 /** Ends the name of a user's file whose process cannot lock it, and renews its time instead. */
 const RENEWED_SUFFIX = '@renewed'
 const RENEW_MS = 3_600_000
-/** Long enough for a paused container, and for hosts whose clocks differ. */
+/** A process counts as ended after this time without a renewal. It allows for long pauses. */
 const RENEWED_AGE_MS_MAX = 30 * 24 * 3_600_000
 const copyName = /^[0-9a-f]{16}(-\w{6})?$/
 

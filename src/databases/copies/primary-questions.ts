@@ -8,7 +8,7 @@ import type { Writer } from '../writer/writer.ts'
 import type { Copy } from './copy.ts'
 import type { RemoteCopy } from './remote-copies.ts'
 
-/** What the questions need to know of a `Database`. */
+/** The part of a `Database` that is needed to find its primary. */
 interface Copies {
   readonly name: string
   readonly local: LocalCopy | null

@@ -15,7 +15,7 @@ interface Token {
   readonly end: number
 }
 
-/** These match the texts of the next three tokens. */
+/** The start and end of an INSERT's query, as patterns for three tokens joined by spaces. */
 const QUERY_START = /^(?:\( )?(?:(?:SELECT|FROM|WITH|TABLE) |VALUES \()|^\( \(/
 const QUERY_END = /^(?:;|RETURNING |ON CONFLICT (?:\(|DO|ON)$)/
 

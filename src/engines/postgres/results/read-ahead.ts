@@ -3,7 +3,7 @@ import type { EngineBatch } from '../../../query-protocol/results/encoded-result
 import { cancelledError } from '../../engine-errors.ts'
 import { BatchFile, type StoredBatch } from './batch-file.ts'
 
-/** Further batches go to a file. */
+/** A result keeps this many bytes in memory, and the rest in a temporary file. */
 const MEMORY_BYTES_MAX = 16 << 20
 
 /** Reads the batches to their end, as far as there is room for them. Returns all of them. */
