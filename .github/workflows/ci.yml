@@ -26,7 +26,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - steps: test quiet newest-postgres
+          - steps: test quiet calls newest-postgres
           - steps: check
           - { steps: long, shard: 1/3 }
           - { steps: long, shard: 2/3 }

@@ -9,7 +9,7 @@ import type { NodeProcess } from '../../test/support/processes/nodes.ts'
 import { refuse } from '../flags.ts'
 import { CHECKOUT } from '../lab/lab-node.ts'
 import { withOtherBuild } from './other-build.ts'
-import { compare, type Measure, type Unit } from './rounds.ts'
+import { compare, type Measure, type Target, type Unit } from './rounds.ts'
 import { MARGIN, report, type Verdict } from './verdict.ts'
 
 export const FLAGS = {
@@ -79,13 +79,14 @@ type MakeRow<Site> = (
   unit: Unit,
   measure: (site: Site) => Promise<number>,
   peers?: Readonly<Record<string, Measure>>,
+  target?: Target,
 ) => BenchRow
 
-/** Returns a function that makes a row from one measure of both sites. Peers are only shown. */
+/** Returns a function that makes a row from one measure of both sites. Peers cause no loss. */
 export function rowsOf<Site>(sites: Builds<Site>): MakeRow<Site> {
-  return (name, unit, measure, peers) => {
+  return (name, unit, measure, peers, target) => {
     const builds = { release: () => measure(sites.release), current: () => measure(sites.current) }
-    return { name, run: (rounds) => compare({ ...peers, ...builds }, unit, rounds) }
+    return { name, run: (rounds) => compare({ ...peers, ...builds }, unit, rounds, target) }
   }
 }
 

@@ -6,6 +6,7 @@ const fromSources = (line: string): Run => script(`scripts/bench/${line}`, FROM_
 
 process.exitCode = await runMenu('bench', {
   everyday: ['everyday statements, beside the last release', built('everyday/main.ts')],
+  calls: ['the function calls of a read, beside recorded counts', built('calls/main.ts')],
   overload: ['what three servers carry, beside Pgpool-II', built('overload/main.ts')],
   distance: ['pages with a far primary, beside a direct connection', fromSources('distance.ts')],
   postgres: ['the library on PostgreSQL, beside pg', built('postgres.ts')],

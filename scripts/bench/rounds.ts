@@ -1,6 +1,6 @@
 /** Measures in alternating rounds, so that a change of the machine's speed hits all alike. */
 import { medianOf } from '../sim/statistics.ts'
-import { isLoss, showFigure, type Verdict } from './verdict.ts'
+import { isLoss, judge, showFigure, type Verdict } from './verdict.ts'
 
 export type Measure = () => Promise<number>
 
@@ -30,8 +30,19 @@ export async function judgeRounds<Name extends string, Figure>(
   return judgeAll(taken)
 }
 
+/** The rate that this build should reach, as a multiple of a peer's. */
+export interface Target {
+  readonly peer: string
+  readonly ratio: number
+}
+
 /** Judges the median, over the rounds, of this build's speed divided by the release's. */
-export function compare(measures: Measures, unit: Unit, rounds: number): Promise<Verdict[]> {
+export function compare(
+  measures: Measures,
+  unit: Unit,
+  rounds: number,
+  target?: Target,
+): Promise<Verdict[]> {
   return judgeRounds<string, number>(measures, rounds, (taken) => {
     const speed = medianOf(
       taken.map(({ release = NaN, current = NaN }) =>
@@ -42,7 +53,11 @@ export function compare(measures: Measures, unit: Unit, rounds: number): Promise
       (name) => `${name} ${showFigure(medianOf(taken.map((round) => round[name] ?? NaN)))} ${unit}`,
     )
     const text = `${medians.join(', ')}, speed ${speed.toFixed(2)}`
-    return [{ text, isLoss: isLoss(speed, { better: 'higher', baseline: 1 }) }]
+    const verdict = { text, isLoss: isLoss(speed, { better: 'higher', baseline: 1 }) }
+    if (target === undefined) return [verdict]
+    const ratios = taken.map((round) => (round['current'] ?? NaN) / (round[target.peer] ?? NaN))
+    const bounds = { better: 'higher', target: target.ratio } as const
+    return [verdict, judge(`to ${target.peer}`, medianOf(ratios), bounds)]
   })
 }
 

@@ -238,6 +238,8 @@ export interface ReadsView {
     readonly reads: number
     readonly ratio: number
   }>
+  /** Short reads of PostgreSQL clients that reached their server through a peer; absent if none. */
+  readonly shortThroughPeers?: number
   /** Present if reads have waited this long for the position of a far primary. */
   readonly questionMs?: number
   /** Why reads ran at the primary or at the local copy. */

@@ -198,9 +198,16 @@ export class Backend {
     this.link?.park()
   }
 
-  /** The connection, if it is parked and set up for the session, which is then between requests. */
-  get parkedLink(): ServerLink | null {
-    return this.#use === 'parked' && this.reset === null ? this.link : null
+  /** Whether the connection is parked and set up for the session, which is between requests. */
+  get isParked(): boolean {
+    return this.#use === 'parked' && this.reset === null
+  }
+
+  /** Takes the parked connection back if it was taken for this need, and its route holds. */
+  unparkFor(need: Need): boolean {
+    if (need !== this.need || !this.#deps.routes.fits(this.link as ServerLink)) return false
+    this.unpark()
+    return this.link !== null
   }
 
   /** Takes a parked connection back, unless another caller has it. */

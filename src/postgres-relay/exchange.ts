@@ -284,9 +284,8 @@ export class Exchange implements LinkReceiver {
 
   handleData(received: Buffer): void {
     const { backend, sent } = this
-    if (this.#owner.handlePlainData(received)) return
     const chunk = backend.reset?.isSent === true ? this.#afterReset(received) : received
-    if (chunk === null) return
+    if (chunk === null || this.#owner.handlePlainData(chunk)) return
     if (backend.isOnReplica && !sent.isEmpty && !sent.isAnswered) this.#holdBack(chunk)
     else {
       this.watch.bytes += chunk.length

@@ -53,23 +53,23 @@ export async function greet(
   const settings = startSettingsOf(login.settings)
   const isReadOnly = rights?.writes === false
   const key = JSON.stringify([isReadOnly, ...settings])
-  const alike = [...known.values()].findLast((other) => other.isReadOnly === isReadOnly)
-  const remembered = known.get(key)?.reported ?? guess(alike, settings)
-  let isLate = false
+  const late: { reported: Settings | null } = { reported: null }
   const timer = setTimeout(() => {
-    isLate = remembered !== null
-    if (isLate) giveUp()
+    const alike = [...known.values()].findLast((other) => other.isReadOnly === isReadOnly)
+    late.reported = known.get(key)?.reported ?? guess(alike, settings)
+    if (late.reported !== null) giveUp()
   }, LOGIN_WAIT_MS)
   try {
     await connect()
   } catch (error) {
-    if (!isLate || remembered === null) throw error
-    reportedSettings.assume(remembered)
-    return Object.fromEntries(remembered)
+    if (late.reported === null) throw error
+    reportedSettings.assume(late.reported)
+    return Object.fromEntries(late.reported)
   } finally {
     clearTimeout(timer)
   }
-  const reported = new Map(reportedSettings.takeReports())
+  const reported = new Map(reportedSettings.current)
+  reportedSettings.assume(reported)
   known.set(key, { isReadOnly, settings, reported })
   return Object.fromEntries(reported)
 }

@@ -15,6 +15,7 @@ import type { Exchange } from './exchange.ts'
 import { fitsAnyCopy } from './need.ts'
 import type { Request } from './request.ts'
 import type { RequestReader } from './routing/request-reader.ts'
+import type { Need } from './routing/routes.ts'
 import type { Statement } from './state/client-statements.ts'
 import { marksOf } from './state/statement-text.ts'
 import type { Kinds } from './statement-access.ts'
@@ -38,9 +39,10 @@ export class PlainRead {
   /** Returns null unless the messages are a plain read, whose transaction then begins. */
   static begin(messages: Buffer, exchange: Exchange, reader: RequestReader): PlainRead | null {
     const { backend, translator, routes, current, delivery } = exchange
-    const link = backend.parkedLink
-    if (link === null || !translator.isAtRest || !delivery.isPlain || routes.isInCluster)
-      return null
+    const hasLink = backend.link !== null
+    // Another connection lacks the statement of a Bind.
+    if (hasLink ? !backend.isParked : messages[0] === FrontendMessage.bind) return null
+    if (!translator.isAtRest || !delivery.isPlain || routes.isInCluster) return null
     const statement = messages.length > PLAIN_BYTES_MAX ? null : statementIn(messages, exchange)
     if (statement === null || !translator.passesUnchanged(statement.marks)) return null
     const request = reader.readPlain(messages, statement.sql)
@@ -48,13 +50,13 @@ export class PlainRead {
     const texts = [statement.sql]
     current.transaction = newTransaction(request.terms.wishes)
     routes.handleBegin(() => texts, false)
-    const { isSplit, consistency } = routes
+    const { isSplit } = routes
     const kinds = isSplit ? routes.statements.valid(texts) : null
-    if (backend.need !== (isSplit ? 'read' : 'write') || consistency.wantsPosition) return null
     if (isSplit && !fitsAnyCopy(statement.sql, kinds, exchange)) return null
-    if (!routes.fits(link)) return null
-    backend.unpark()
-    return backend.link === null ? null : new PlainRead(exchange, request, statement, kinds)
+    const need = isSplit ? 'read' : 'write'
+    const isHeld = hasLink ? backend.unparkFor(need) : takeFree(need, statement, exchange)
+    if (!isHeld || routes.consistency.wantsPosition) return null
+    return new PlainRead(exchange, request, statement, kinds)
   }
 
   private constructor(exchange: Exchange, request: Request, statement: Statement, kinds: Kinds) {
@@ -119,6 +121,14 @@ export class PlainRead {
     translator.recordSent(request.messages)
     runs.backdate(this.#sentMs)
   }
+}
+
+/** Takes a connection on the session's route. Returns whether the read may go there at once. */
+function takeFree(need: Need, { marks }: Statement, exchange: Exchange): boolean {
+  const { backend, translator } = exchange
+  if (!backend.takeAgain(need) || !translator.isReady) return false
+  exchange.reportSettings()
+  return translator.isAtRest && translator.passesUnchanged(marks)
 }
 
 /**

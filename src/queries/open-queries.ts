@@ -38,7 +38,7 @@ import { HotspotDriver } from './routing/hotspots.ts'
 import type { RoutingDeps, RoutingPlane } from './routing/open-routing.ts'
 import { PriceRouting } from './routing/price-routing.ts'
 import { ReadBalance } from './routing/read-balance.ts'
-import type { ReadShares } from './routing/read-shares.ts'
+import { isShortThroughPeer, type ReadShares } from './routing/read-shares.ts'
 import { ServiceWatch } from './routing/service-times.ts'
 import type { Discovery } from '../databases/discovery/open-discovery.ts'
 import type { PausesPlane } from '../databases/pauses/open-pauses.ts'
@@ -146,7 +146,10 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
         routing.readTimes.handleEnd(statement)
         statementCosts.count(statement, stay)
         service.placement.dispatch.counts.countRelayed(decision)
-        if (isRead) readShares.count(database, peerId, stay, endedMs)
+        if (!isRead) return
+        readShares.count(database, peerId, stay, endedMs)
+        if (decision === 'forward' && isShortThroughPeer(statement, databases.get(database)))
+          readShares.countShortThroughPeer(database, endedMs)
       },
       keep: (query) => queryLog.keep(query),
       onSum: onQuerySum,

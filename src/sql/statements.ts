@@ -34,6 +34,8 @@ export function fromFirstToken(sql: string, dialect: Dialect): string {
 
 /** The first word after comments, semicolons and parentheses, in upper case; otherwise empty. */
 export function firstWord(sql: string, dialect: Dialect): string {
+  const plain = /^[a-z]+(?= )/i.exec(sql)
+  if (plain !== null) return plain[0].toUpperCase()
   const lexer = new SqlLexer(sql, dialect)
   do lexer.next()
   while (lexer.isMark('(') || lexer.isMark(';'))

@@ -4,6 +4,8 @@ export interface Load {
   readonly name: string
   readonly flags: string
   readonly script: readonly string[]
+  /** The runs of the script with which each node warms up. */
+  readonly warmUps: number
   /** Runs in the database with 100 schemas, and is compared with a direct connection. */
   readonly hasTriggers?: true
 }
@@ -36,10 +38,11 @@ const ORM = `SELECT ${COLUMNS.map((name) => `"shop_order"."${name}" AS "shop_ord
   FROM "shop_order" WHERE "shop_order"."id" = :id AND "shop_order"."attribute_number_1" <>`
 
 const five = (line: string): string[] => Array.from({ length: 5 }, () => line)
-const pause = (range: string): string => `\\set ms random(${range})\n\\sleep :ms ms`
+const pause = (range: string): string => `\\set ms random(${range}) / :haste\n\\sleep :ms ms`
 
 function load(name: string, flags: string, ...lines: string[]): Load {
-  return { name, flags, script: ['\\set id random(1, 20000)', ...lines] }
+  const warmUps = 30_000 / Math.max(1, lines.join().split(';').length - 1)
+  return { name, flags, warmUps, script: ['\\set id random(1, 20000)', ...lines] }
 }
 
 export const LOADS: readonly Load[] = [
@@ -59,5 +62,8 @@ export const LOADS: readonly Load[] = [
   ),
   { ...load('triggers', '-M extended -c 8', WRITE, ...five(LIST)), hasTriggers: true },
   // This comes last, because its buffers stay in the node's memory.
-  load('results of 1 MB', '-M extended -c 4', 'SELECT * FROM shop_item LIMIT 10000;'),
+  {
+    ...load('results of 1 MB', '-M extended -c 4', 'SELECT * FROM shop_item LIMIT 10000;'),
+    warmUps: 100,
+  },
 ]

@@ -1,5 +1,5 @@
 /** The CPU time that a statement takes at a node and at its servers, beside PgBouncer. */
-import { spawn } from 'node:child_process'
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,9 +17,12 @@ import { type Load, TABLES, TRIGGERS } from './cost-loads.ts'
 
 const ROUND_MS = 1_500
 const IDLE_CLIENTS = 9
+/** Clients warm a node up with pauses that are this many times shorter. */
+const WARM_UP_HASTE = 5
 const TARGETS = {
   one: { proxy: 2.5, servers: 1.3 },
   all: { proxy: 4.5, servers: 1.8 },
+  manyClients: { one: 4.5, all: 7 },
   rate: 0.8,
   wait: 3,
   primary: 1.25,
@@ -82,6 +85,7 @@ export class CostSite {
         ),
       })
       await until('the port', async () => (await node.log()).includes('Serving PostgreSQL'))
+      await connect(port, 'shop', cleanUp)
       return { port, pid: node.child.pid as number }
     }
     const nodes = await startBoth(checkouts, async (checkout) => ({
@@ -91,8 +95,14 @@ export class CostSite {
     this.#proxies = { direct: { port: primary.port, pid: bouncer.pid }, bouncer, ...nodes }
   }
 
-  compare(load: Load, rounds: number): Promise<Verdict[]> {
+  async compare(load: Load, rounds: number): Promise<Verdict[]> {
     const { direct, bouncer, release, current } = this.#proxies
+    const each = Math.ceil(load.warmUps / Number(load.flags.split(' ').at(-1)))
+    for (const { port } of [release, current].flatMap((nodes) => Object.values(nodes))) {
+      const bench = startBench(load, port, `-t ${each} -D haste=${WARM_UP_HASTE}`)
+      const [code] = (await once(bench, 'exit')) as [number | null]
+      if (code !== 0) throw new Error(`pgbench has ended with ${code} while it warmed up`)
+    }
     const measures = {
       oneRelease: () => this.#measure(load, release.one),
       one: () => this.#measure(load, current.one),
@@ -100,7 +110,7 @@ export class CostSite {
       all: () => this.#measure(load, current.all),
       allRelease: () => this.#measure(load, release.all),
     }
-    return judgeRounds(measures, rounds, (taken) => [
+    return await judgeRounds(measures, rounds, (taken) => [
       ...judgeCosts(load, 'one', taken),
       ...judgeCosts(load, 'all', taken),
     ])
@@ -108,16 +118,13 @@ export class CostSite {
 
   async #measure(load: Load, { port, pid }: Proxy): Promise<Figures> {
     await using cleanUp = new AsyncDisposableStack()
-    const database = load.hasTriggers ? 'tenants' : 'shop'
     const idle: pg.Client[] = []
     while (hasManyClients(load) && idle.length < IDLE_CLIENTS)
-      idle.push(await connect(port, database, cleanUp))
-    const flags = `-h 127.0.0.1 -p ${port} -U mesh -n -T 60 -P 1 -f - ${load.flags} ${database}`
-    const bench = spawn(join(postgresBin ?? '', 'pgbench'), flags.split(' '))
+      idle.push(await connect(port, databaseOf(load), cleanUp))
+    const bench = startBench(load, port, '-T 60 -P 1 -D haste=1')
     cleanUp.defer(() => {
       bench.kill()
     })
-    bench.stdin.end(load.script.join('\n'))
     let said = ''
     // Its first report follows all logins.
     await once(
@@ -178,13 +185,24 @@ export class CostSite {
   }
 }
 
+function databaseOf({ hasTriggers }: Load): string {
+  return hasTriggers ? 'tenants' : 'shop'
+}
+
+function startBench(load: Load, port: number, flags: string): ChildProcessWithoutNullStreams {
+  const all = `-h 127.0.0.1 -p ${port} -U mesh -n -f - ${flags} ${load.flags} ${databaseOf(load)}`
+  const bench = spawn(join(postgresBin ?? '', 'pgbench'), all.split(' '))
+  bench.stdin.end(load.script.join('\n'))
+  return bench
+}
+
 /** Figures are multiples of the peer's, except for `moved` and `megabytes`. */
 function judgeCosts(load: Load, kind: Kind, taken: readonly Round[]): Verdict[] {
   const targets = {
     ...(load.hasTriggers ? { primary: TARGETS.primary } : TARGETS[kind]),
     rate: load.flags.endsWith(' 16') ? TARGETS.rate : undefined,
     ...(load.name.includes('busy') && { wait: TARGETS.wait }),
-    ...(hasManyClients(load) && { megabytes: TARGETS.megabytes }),
+    ...(hasManyClients(load) && { proxy: TARGETS.manyClients[kind], megabytes: TARGETS.megabytes }),
     ...(kind === 'all' && { moved: TARGETS.moved }),
   }
   return (Object.entries(targets) as Array<[keyof Figures, number?]>).map(([name, target]) => {

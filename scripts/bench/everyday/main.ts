@@ -13,6 +13,7 @@ import {
   runBesideRelease,
   startBoth,
 } from '../beside-release.ts'
+import { startBareReads } from './bare-duckdb.ts'
 import { LOADS } from './cost-loads.ts'
 import { CostSite } from './cost.ts'
 import { ROWS } from './rows.ts'
@@ -40,13 +41,24 @@ async function startRates(
   checkouts: Builds<string>,
   cleanUp: AsyncDisposableStack,
 ): Promise<BenchRow[]> {
-  const row = rowsOf(await startBoth(checkouts, (checkout) => Site.start(checkout, cleanUp)))
+  const sites = await startBoth(checkouts, (checkout) => Site.start(checkout, cleanUp))
+  const row = rowsOf(sites)
+  const readBare = await startBareReads(cleanUp)
   const settings = ['pool_mode = transaction', 'max_client_conn = 500']
   const bouncer = await TestBouncer.start(await startServer(cleanUp), settings)
   cleanUp.defer(() => bouncer.remove())
-  return ROWS.map(({ name, unit, measure, atBouncer }) =>
-    row(name, unit, measure, atBouncer && { PgBouncer: () => atBouncer(bouncer.port) }),
-  )
+  return ROWS.map(({ name, unit, measure, atBouncer, bareClients, target, warmUp }) => {
+    const peers = {
+      ...(atBouncer && { PgBouncer: () => atBouncer(bouncer.port) }),
+      ...(bareClients !== undefined && { 'the library': () => readBare(bareClients) }),
+    }
+    const { run } = row(name, unit, measure, peers, target)
+    const warmUpAndRun: typeof run = async (rounds) => {
+      for (const site of Object.values(sites)) await warmUp?.(site)
+      return await run(rounds)
+    }
+    return { name, run: warmUpAndRun }
+  })
 }
 
 async function startCosts(

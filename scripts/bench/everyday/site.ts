@@ -10,9 +10,9 @@ import { type NodeProcess, TestMesh, until } from '../../../test/support/process
 import { postgresBin, TestServer } from '../../../test/support/processes/postgres.ts'
 
 const PGBENCH_TIMEOUT_MS = 60_000
-const DUCK_SCHEMA = `
-  CREATE TABLE items (id integer PRIMARY KEY, n integer, name text);
-  INSERT INTO items SELECT i, 0, 'item ' || i FROM range(1, 100001) t(i);
+export const ITEMS = `CREATE TABLE items (id integer PRIMARY KEY, n integer, name text);
+  INSERT INTO items SELECT i, 0, 'item ' || i FROM range(1, 100001) t(i)`
+const DUCK_SCHEMA = `${ITEMS};
   CREATE TABLE events (id integer, note text);
   CREATE TABLE sales AS SELECT i::integer AS id, 'region ' || i % 12 AS region,
     DATE '2024-01-01' + (i % 730)::integer AS day, (i % 9973 / 7)::decimal(12, 2) AS price,
@@ -68,6 +68,12 @@ export class Site {
       `server=${server.url('server', '?sslmode=disable')}`,
       `duck=${file},role=primary`,
     ])
+    // Without any session, a collection of garbage would discard the code that sessions run.
+    for (const database of ['server', 'duck']) {
+      const client = new pg.Client({ host: '127.0.0.1', port: site.port, user: 'mesh', database })
+      await client.connect()
+      cleanUp.defer(() => client.end())
+    }
     return site
   }
 

@@ -113,7 +113,7 @@ async function compare<Name extends Setup>(
 async function runLoops(release: string | null): Promise<Peak[]> {
   const peaks: Peak[] = []
   const pages = workloads.filter(isPages)
-  const pageSetups = WORKLOADS.pages.setups.filter(isChosen)
+  const pageSetups = [...new Set(pages.flatMap((name) => WORKLOADS[name].setups))].filter(isChosen)
   if (pages.length > 0)
     peaks.push(...(await compare(pageSetups, startPageLoads.bind(null, pages), release)))
   for (const name of workloads)

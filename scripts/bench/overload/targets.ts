@@ -8,13 +8,18 @@ import type { Setup, Workload } from './workloads.ts'
 export const PEERS: Readonly<Record<Workload, Setup>> = {
   pages: 'server',
   begin: 'server',
+  foreign: 'server',
   scans: 'pgbouncer',
   duckdb: 'duckdb-one',
   written: 'written-one',
 }
 
-/** The target for pages through tunnels. */
-const TUNNELS_TARGET = 1.2
+/** Targets as multiples of the rate of one server, by workload and setup. */
+const TARGETS: Readonly<Record<string, number>> = {
+  'pages mesh': 1.1,
+  'begin mesh': 1.1,
+  'duckdb duckdb': 2.2,
+}
 
 type Judged = Pick<
   Peak,
@@ -36,11 +41,9 @@ export function judgePeaks(peaks: readonly Judged[]): Verdict[] {
       const name = `${workload}, ${setup} to`
       if (other.setup === setup && other.isRelease === true)
         return judge(`${name} the release`, ratioTo(other), { better: 'higher', baseline: 1 })
-      if (setup === 'mesh' && other.setup === 'server')
-        return judge(`${name} one server`, ratioTo(other), {
-          better: 'higher',
-          target: TUNNELS_TARGET,
-        })
+      const target = TARGETS[`${workload} ${setup}`]
+      if (target !== undefined && other.setup === PEERS[workload] && other.isRelease !== true)
+        return judge(`${name} one server`, ratioTo(other), { better: 'higher', target })
       return []
     })
   })

@@ -1,13 +1,14 @@
 /** The workloads, and the setups that each one compares. */
 import { type Answer, Application } from './application.ts'
 import { createHosts, defer } from './cleanup.ts'
+import { withForeignLoad } from './foreign-load.ts'
 import type { Host } from './host.ts'
 import { PAGE_SETUPS, type PageSetupName, startPageSetups } from './page-setups.ts'
 import { loopPages } from './pages.ts'
 import { type System, type SystemName, SYSTEMS } from './systems.ts'
 
 export type Setup = PageSetupName | SystemName
-export type PageWorkload = 'pages' | 'begin'
+export type PageWorkload = 'pages' | 'begin' | 'foreign'
 export type Workload = keyof typeof WORKLOADS
 
 const pageSetups = Object.keys(PAGE_SETUPS) as PageSetupName[]
@@ -15,6 +16,10 @@ const pageSetups = Object.keys(PAGE_SETUPS) as PageSetupName[]
 export const WORKLOADS = {
   pages: { title: 'Pages without BEGIN', setups: pageSetups },
   begin: { title: 'Pages with BEGIN', setups: pageSetups },
+  foreign: {
+    title: "Pages while other work fills one replica's host",
+    setups: ['server', 'pgpool', 'direct', 'direct-alone'],
+  },
   scans: { title: 'Long scans', setups: ['pgbouncer', 'pgpool', 'mesh', 'mesh-primary'] },
   duckdb: { title: 'Scans on DuckDB', setups: ['duckdb-one', 'duckdb'] },
   written: { title: 'Scans of a written table on DuckDB', setups: ['written-one', 'written'] },
@@ -33,7 +38,7 @@ export interface Load {
 }
 
 export function isPages(workload: Workload): workload is PageWorkload {
-  return workload === 'pages' || workload === 'begin'
+  return workload === 'pages' || workload === 'begin' || workload === 'foreign'
 }
 
 export async function startPageLoads(
@@ -42,13 +47,18 @@ export async function startPageLoads(
   checkout: string,
 ): Promise<Load[]> {
   const running = await startPageSetups(setups, checkout)
-  return workloads.flatMap((workload) =>
-    running.map(({ urls, ...setup }) => ({
-      ...setup,
-      workload,
-      run: (seconds: number) => loopPages(urls, workload === 'begin', seconds),
-    })),
-  )
+  return workloads.flatMap((workload) => {
+    const own: readonly Setup[] = WORKLOADS[workload].setups
+    return running
+      .filter(({ setup }) => own.includes(setup))
+      .map(({ urls, ...setup }) => {
+        const loop = (seconds: number): Promise<Answer[]> =>
+          loopPages(urls, workload === 'begin', seconds)
+        const disturbed: typeof loop = (seconds) =>
+          withForeignLoad(setup.hosts[1] as Host, () => loop(seconds))
+        return { ...setup, workload, run: workload === 'foreign' ? disturbed : loop }
+      })
+  })
 }
 
 export async function startScanLoads(

@@ -9,7 +9,6 @@ import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8'
 import type { Timer } from '../time/clock.ts'
 import { collection } from './buffer-collection.ts'
-import { collectWhenIdle } from './idle-collection.ts'
 
 const YOUNG_BYTES_MAX = 8 << 20
 /** The growth of the old generation between two collections of the whole heap. */
@@ -52,17 +51,12 @@ export function boundHeapGrowth(): void {
 
 /**
  * Collects the garbage of the start. Until then V8's limit derives from a half-loaded program, and
- * the first minute of queries would reach it. Later collections run when the node has fallen idle.
+ * the first minute of queries would reach it. No collection runs in later pauses, because it would
+ * discard the optimized code.
  */
 export function collectAfterStart(): Timer {
   const timer = setTimeout(() => collection()('major'), SETTLED_AFTER_MS).unref()
-  const idle = collectWhenIdle()
-  return {
-    cancel: () => {
-      clearTimeout(timer)
-      idle.cancel()
-    },
-  }
+  return { cancel: () => clearTimeout(timer) }
 }
 
 function isMajor(entry: PerformanceEntry): boolean {

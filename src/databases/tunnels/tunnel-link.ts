@@ -12,9 +12,9 @@ import type { TunnelSlot } from './tunnel-slots.ts'
 import type { TunnelStream } from './tunnel-streams.ts'
 
 /** A session keeps its connection for this long between transactions, unless others wait for it. */
-const PARKED_MS = 1_000
-/** The same for a session that has written: `currval()` works only on the same connection. */
-const PARKED_WRITER_MS = 10_000
+const PARKED_MS = 10_000
+/** The same while the peer lacks connections, since it needs a round trip to get one back. */
+const PARKED_IF_SCARCE_MS = 1_000
 /** While others wait, a session has this long for its next transaction, until its turn ends. */
 const GRACE_MS = 2
 const TURN_MS = 50
@@ -31,8 +31,6 @@ interface TunnelLinkDeps extends TunnelStream {
   readonly giveBack: () => void
   /** Ends the session and the stream after an unexpected error. */
   readonly fail: Ending
-  /** Whether another session here has asked the peer for such a connection. */
-  readonly isAnotherAsking: () => boolean
 }
 
 export class TunnelLink implements ServerLink {
@@ -94,23 +92,19 @@ export class TunnelLink implements ServerLink {
   }
 
   park(): void {
-    const nowMs = this.#deps.clock.nowMs()
+    const { clock, slot } = this.#deps
+    const nowMs = clock.nowMs()
     const graceMs = nowMs < this.#turnEndMs ? GRACE_MS : 0
     const { isProcessKnown, mayHaveTraces } = this.state
-    const unwantedMs = isProcessKnown ? Infinity : mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
-    const parkedMs = this.isWanted || this.#isWantedHere ? graceMs : unwantedMs
+    // After a write, `currval()` works only on the same connection.
+    const yieldsSoon = !mayHaveTraces && slot.isPeerShort(nowMs)
+    const unwantedMs = isProcessKnown ? Infinity : yieldsSoon ? PARKED_IF_SCARCE_MS : PARKED_MS
+    const parkedMs = this.isWanted || slot.isWanted() ? graceMs : unwantedMs
     this.#keptUntilMs = nowMs + graceMs
     if (this.#isDue || this.wasPinned) this.#giveBack()
     // Nobody else can use an unpooled connection, so it stays until the peer asks for it.
     else if (this.#isUnpooled && !this.isWanted) this.#parkedUntilMs = Infinity
     else this.#keepUntil(nowMs + parkedMs, nowMs)
-  }
-
-  /** A session that has written, or knows its process, yields only if connections are scarce. */
-  get #isWantedHere(): boolean {
-    const { slot, isAnotherAsking } = this.#deps
-    const { isProcessKnown, mayHaveTraces } = this.state
-    return slot.isWanted() || (!mayHaveTraces && !isProcessKnown && isAnotherAsking())
   }
 
   get #isUnpooled(): boolean {
@@ -154,6 +148,7 @@ export class TunnelLink implements ServerLink {
 
   handleWanted(): void {
     this.isWanted = true
+    this.#deps.slot.handlePeerShort(this.#deps.clock.nowMs())
     this.reclaim()
   }
 

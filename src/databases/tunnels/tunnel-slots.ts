@@ -12,11 +12,16 @@ export const PINNED_MAX = 400
 /** Streams on the libp2p connection are few, so a pinned one keeps its slot. This many may. */
 const PINNED_IN_SLOTS_MAX = 75
 const WAITING_MAX = 10_000
+/** A peer counts as short of connections for this long after it has asked for one. */
+const SHORT_MS = 30_000
 
 /** One session's share. `isScarce` means that its stream is one of the libp2p connection. */
 export interface TunnelSlot {
   /** Whether other sessions wait for a slot. */
   isWanted(): boolean
+  /** Whether the peer has lately asked any session for its connection. */
+  isPeerShort(nowMs: number): boolean
+  handlePeerShort(nowMs: number): void
   mayPin(isScarce: boolean): boolean
   pin(isScarce: boolean): void
   release(): void
@@ -25,6 +30,7 @@ export interface TunnelSlot {
 export class TunnelSlots {
   readonly #slots: Semaphore
   readonly #pinned = new Set<TunnelSlot>()
+  #shortUntilMs = -Infinity
 
   /** `reclaim` runs before a session has to wait, and frees the slot of an idle one. */
   constructor(reclaim: () => void) {
@@ -37,6 +43,10 @@ export class TunnelSlots {
     const pinned = this.#pinned
     const slot: TunnelSlot = {
       isWanted: () => this.#slots.waiting > 0,
+      isPeerShort: (nowMs) => nowMs < this.#shortUntilMs,
+      handlePeerShort: (nowMs) => {
+        this.#shortUntilMs = nowMs + SHORT_MS
+      },
       mayPin: (isScarce) => pinned.size < (isScarce ? PINNED_IN_SLOTS_MAX : PINNED_MAX),
       pin: (isScarce) => {
         if (!isScarce && pinned.size < PINNED_MAX) release()

@@ -205,7 +205,6 @@ export class Tunnel implements TunnelHandler, Asking {
       release: (isClean) => this.#release(link, isClean),
       giveBack: () => this.#giveBack(link, taken),
       fail: this.#fail,
-      isAnotherAsking: () => this.#others.isWaiting(this.use),
     })
     this.#link = link
     answer.resolve(link)

@@ -42,11 +42,6 @@ export class WaitingSessions<Stream extends Asking> {
     this.#left.delete(stream)
   }
 
-  isWaiting(use: string): boolean {
-    for (const stream of this.#waiting) if (stream.use === use) return true
-    return false
-  }
-
   /** Returns the session that gets a connection for this use. */
   next(use: string): WaitingSession | null {
     for (const stream of this.#waiting) {

@@ -44,6 +44,8 @@ import { describedSql, describeStatement } from './statements/description.ts'
 import {
   type NamedRequest,
   type OpenOptions,
+  openAs,
+  openingOf,
   openStatement,
   prepareStatement,
   queryOn,
@@ -283,17 +285,22 @@ export class Engine implements DuckDbEngine {
       if (writer === null && isWritable && !isProven)
         schema = await this.writers.schemaAt(() => run.begin())
       const identity = schema ?? (this.#isFile ? this.writers.schema : null)
-      await this.#checkMarks(run, request, identity, access)
+      const mayHavePlan = (isProven || !isWritable) && request.parameters.length > 0
+      const plans = mayHavePlan ? identity?.readPlans : undefined
+      const plan = plans?.get(request.sql)
+      if (plan === undefined) await this.#checkMarks(run, request, identity, access)
       if (!isProven) await this.#checkViews(run, request, schema)
       if (request.written === SCHEMA_VERSION_QUERY)
         request = await this.#withVersions(request, identity)
       const ofOrder = held && (await this.#judgeOrder(run, request, held))
       // Only a read that comes again is worth listing the tables, which a migration keeps changing.
       const options = { isWhole, schema: isProven ? schema : null, onBegun }
-      const encoder =
-        writer === null
-          ? new ResultEncoder((await openStatement(run, request, options)).result, run)
-          : await this.#openAsWriter(run, request, access, writer)
+      let encoder: ResultEncoder
+      if (writer === null) {
+        const opening = plan ?? (await openingOf(run, request, options))
+        if (plan === undefined) plans?.set(request.sql, opening)
+        encoder = new ResultEncoder((await openAs(run, request, opening, options)).result, run)
+      } else encoder = await this.#openAsWriter(run, request, access, writer)
       if (isProven && schema !== this.writers.schema) {
         await run.end()
         return await this.#execute(request, execution)

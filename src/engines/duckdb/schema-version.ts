@@ -15,6 +15,14 @@ export interface ForeignKey {
   readonly parentColumns: readonly string[]
 }
 
+/** How a statement is started. */
+export interface Opening {
+  /** See `OpenOptions.isWhole`. */
+  readonly isWhole: boolean
+  /** `kept`: the connection keeps the prepared statement. */
+  readonly preparing: 'none' | 'kept' | 'anew'
+}
+
 const ENTRIES_MAX = 1_024
 const KEY_CHARACTERS_MAX = 1 << 20
 const LISTS = {
@@ -47,6 +55,8 @@ type List = ReadonlyMap<string, readonly string[][]>
 export class SchemaVersion {
   /** The outlines of statements that have run in a read-only transaction. */
   readonly provenReads = new LruMap<true>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
+  /** The plans of reads with parameters whose marks fit this version, by their text. */
+  readonly readPlans = new LruMap<Opening>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
   /** The outlines of updates that have changed few rows the last time. */
   readonly smallUpdates = new LruMap<true>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
   /** Counts the successes of each single write by its outline, until `isQuickInsert` answers. */

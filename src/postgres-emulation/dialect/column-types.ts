@@ -64,6 +64,8 @@ export interface ColumnTypesDeps {
   readonly shared: LruMap<KnownRelation>
   /** The key is the database. */
   readonly sharedNames: LruMap<KnownNames>
+  /** Counts the changes of both. */
+  readonly changes: { count: number }
   readonly database: string
   readonly clock: Clock
   readonly hasOlderCopies: () => boolean
@@ -84,6 +86,11 @@ export class ColumnTypes {
   /** Whether the answers may be stale, so that a statement needs marks. */
   get areShared(): boolean {
     return this.#own === null
+  }
+
+  /** Stays the same while the answers do. Null if they are the session's own, or may expire. */
+  get version(): number | null {
+    return this.#own === null && !this.#deps.hasOlderCopies() ? this.#deps.changes.count : null
   }
 
   get isInTransaction(): boolean {
@@ -108,6 +115,7 @@ export class ColumnTypes {
 
   /** Forgets the shared answers. */
   handleStale(): void {
+    this.#deps.changes.count++
     this.#deps.shared.clear()
     this.#deps.sharedNames.delete(this.#deps.database)
   }
@@ -139,6 +147,7 @@ export class ColumnTypes {
     }
     const expires = hasOlderCopies() || names === null
     const known = { names, expiresAtMs: expires ? clock.nowMs() + OLDER_COPIES_CACHED_MS : null }
+    this.#deps.changes.count++
     if (this.areShared) sharedNames.set(database, known)
     else this.#ownNames = known
     return known
@@ -208,6 +217,7 @@ export class ColumnTypes {
         ) + viewMark,
       expiresAtMs: isOlder ? clock.nowMs() + OLDER_COPIES_CACHED_MS : null,
     }
+    this.#deps.changes.count++
     ;(this.#own ?? shared).set(this.#keyOf(subject), relation)
     return relation
   }

@@ -9,7 +9,7 @@ import { cannotDescribe } from '../../query-protocol/description.ts'
 import { isStaleMark } from '../../sql/column-marks.ts'
 import { firstWord } from '../../sql/statements.ts'
 import { type EngineObjects, objectsQuery, TABLE_LISTS } from '../catalog/engine-objects.ts'
-import type { Catalog, CatalogSession, StatementPlan } from '../catalog/types.ts'
+import type { CatalogSession, StatementPlan } from '../catalog/types.ts'
 import { SessionError } from '../../postgres-protocol/session-error.ts'
 import type { EmulationInspection } from '../inspection.ts'
 import { originByToken, withClientComments, withClientPosition } from './client-text.ts'
@@ -39,6 +39,8 @@ import {
   type SessionFacts,
   sessionValues,
 } from './plan-statement.ts'
+import { KeptPlans, type Shape } from './plans/kept-plans.ts'
+import type { PlanningCatalog } from './plans/plan-inputs.ts'
 import { completeQuery, neededLists, neededTables, needsTables } from './schema/complete-query.ts'
 import { drawsOf, untypedDraws } from './schema/sequence-draws.ts'
 import { type LastDraws, SessionSequences } from './schema/session-sequences.ts'
@@ -90,7 +92,9 @@ interface Shared {
   readonly statements: LruMap<Statement | null>
   readonly relations: LruMap<KnownRelation>
   readonly names: LruMap<KnownNames>
+  readonly changes: { count: number }
   readonly draws: LruMap<LastDraws>
+  readonly plans: LruMap<Shape>
 }
 
 const sharedByNode = new WeakMap<EmulationInspection, Shared>()
@@ -105,7 +109,9 @@ function sharedOf(inspection: EmulationInspection): Shared {
     statements: new LruMap(CACHED_MAX, CACHED_CHARACTERS_MAX),
     relations: new LruMap(CACHED_MAX),
     names: new LruMap(CACHED_MAX),
+    changes: { count: 0 },
     draws: new LruMap(CACHED_MAX),
+    plans: new LruMap(CACHED_MAX, CACHED_CHARACTERS_MAX),
   }
   sharedByNode.set(inspection, shared)
   inspection.onClose("PostgreSQL's parser", () => Promise.resolve(parser.close()))
@@ -116,7 +122,7 @@ export interface PlannerDeps {
   readonly inspection: EmulationInspection
   readonly database: string
   readonly session: CatalogSession
-  readonly catalog: Catalog
+  readonly catalog: PlanningCatalog
 }
 
 export interface PlanRequest extends ClientParameters {
@@ -145,19 +151,28 @@ export class Planner {
   readonly #deps: PlannerDeps
   readonly #shared: Shared
   readonly #names: SessionNamesDeps
+  readonly #kept: KeptPlans
 
   constructor(deps: PlannerDeps) {
-    const { inspection, database, session } = deps
-    this.#deps = deps
+    const { inspection, database } = deps
     this.#shared = sharedOf(inspection)
     this.types = new ColumnTypes({
       shared: this.#shared.relations,
       sharedNames: this.#shared.names,
+      changes: this.#shared.changes,
       database,
       clock: inspection.clock,
       hasOlderCopies: () => inspection.postgresServers.ownerOf(database).hasOlderCopies,
     })
     this.sequences = new SessionSequences(this.#shared.draws, database)
+    this.#kept = new KeptPlans({
+      ...deps,
+      shared: this.#shared.plans,
+      types: this.types,
+      planAnew: (sql, request) => this.#planAnew(sql, request),
+    })
+    const { session, catalog } = this.#kept.inputs
+    this.#deps = { ...deps, session, catalog }
     const isRemote = (): boolean => inspection.engineOf(database)?.kind === undefined
     this.#names = { types: this.types, session, database, isRemote }
   }
@@ -168,9 +183,13 @@ export class Planner {
    * @param request absent for a statement that the port has written for DuckDB
    * @throws MeshError, SessionError
    */
-  async plan(sql: string, request?: PlanRequest): Promise<StatementPlan> {
-    const { catalog, session, inspection, database } = this.#deps
-    if (!catalog.isDuckDb || request === undefined) return await this.#planResolved(sql, request)
+  plan(sql: string, request?: PlanRequest): Promise<StatementPlan> {
+    const isOfClient = this.#deps.catalog.isDuckDb && request !== undefined
+    return isOfClient ? this.#kept.plan(sql, request) : this.#planResolved(sql, request)
+  }
+
+  async #planAnew(sql: string, request: PlanRequest): Promise<StatementPlan> {
+    const { session, inspection, database } = this.#deps
     const isOwnSql = session.setting?.('reedbase.dialect') === 'duckdb'
     const statement =
       isOwnSql || sql.length > WHOLE_CHARACTERS_MAX

@@ -11,7 +11,8 @@ import { typeOfField, withJsonb } from './types.ts'
 import { ZoneOffsets } from '../../postgres-protocol/settings/zone-offsets.ts'
 import { BackendMessage } from '../../postgres-protocol/wire/message-types.ts'
 
-const FIRST_BYTES = 16 << 10
+/** A buffer of this size comes from Node's pool. */
+const FIRST_BYTES = 1 << 10
 const REUSED_BYTES_MAX = 4 << 20
 
 export interface EncodedRows {

@@ -92,6 +92,8 @@ export class SessionSettings {
   /** States that a rollback restores: the one before the transaction, then its savepoints. */
   #savepoints: Savepoint[] = []
   readonly #reported = new Map<string, string>()
+  /** All that the reported values depend on. */
+  #lastReport: (SettingValues & CopyAccess) | null = null
   /** The messages of those warnings that the session gets only once. */
   readonly #warned = new Set<string>()
   #knownRouting: Routing | null = null
@@ -214,6 +216,12 @@ export class SessionSettings {
   /** Returns the reported settings that the client does not know yet, by name. */
   takeReports(): ReadonlyMap<string, string> {
     const changed = new Map<string, string>()
+    const access = this.#deps.copyAccess()
+    const last = this.#lastReport
+    const isSame = last?.session === this.#session && last.local === this.#local
+    if (isSame && last.isStandby === access.isStandby && last.isReadOnly === access.isReadOnly)
+      return changed
+    this.#lastReport = { ...this.values, ...access }
     for (const name of REPORTED) {
       const value = this.get(name)
       if (this.#reported.get(name) === value) continue

@@ -19,7 +19,6 @@ import {
   type DatabaseReview,
   type Reader,
   type Split,
-  type Verdict,
 } from '../../queries/placement/database-review.ts'
 import { refuseStrongReads, type Home } from '../../queries/placement/writer-choice.ts'
 import { firstOf } from '../../queries/routing/core/plan-route.ts'
@@ -33,6 +32,8 @@ import type { ServerTargets, TakeRequest } from '../links/server-targets.ts'
 import { statementsOf } from '../state/statement-forms.ts'
 import type { StatementAccess } from '../statement-access.ts'
 import type { Current } from '../transaction.ts'
+import type { LeftRoutes } from './left-routes.ts'
+import type { Placed, Route } from './route.ts'
 import { SessionConsistency } from './session-consistency.ts'
 import { sharedFactsOf, type SessionLogin } from './shared-facts.ts'
 
@@ -53,27 +54,6 @@ export interface RoutesDeps extends SessionLogin {
   readonly notify: (notice: ReportFields) => void
 }
 
-/** A placement, and what it was based on. */
-interface Route {
-  readonly peerId: string
-  readonly report: RouteReport
-  readonly access: Access
-  readonly hints: Partial<RouteHints>
-  readonly readsNoData: boolean
-  readonly owner: Database
-  readonly cluster: Database['cluster']
-  readonly wasSplit: boolean
-  readonly wasPrimary: boolean
-  readonly takenMs: number
-  /** Whether another copy could take the route's reads. */
-  readonly isMovable: boolean
-  /** The first connection on it. */
-  readonly link: ServerLink
-  /** The last epoch of the database in which the route was found to hold. */
-  epoch: number | null
-  verdict: Verdict
-}
-
 export class Routes {
   readonly #deps: RoutesDeps
   /** Classifies statements. All sessions of the database share it. */
@@ -84,6 +64,7 @@ export class Routes {
   readonly #servers: ServerTargets
   readonly #chances = new Chances()
   readonly #kept = new KeptLinks()
+  readonly #left: LeftRoutes
   readonly #home: Home = { peerId: null }
   readonly #recent = new Map<Access, Route>()
   /** The route of the session's last connection. */
@@ -115,13 +96,14 @@ export class Routes {
 
   constructor(deps: RoutesDeps) {
     const { inspection, database, current, notify } = deps
-    const { statements, readerStatements, isolation } = sharedFactsOf(deps)
+    const { statements, readerStatements, isolation, leftRoutes } = sharedFactsOf(deps)
     this.#deps = deps
     this.#servers = inspection.postgresServers
     this.#review = this.#servers.reviewOf(database)
     this.statements = statements
     this.readerStatements = readerStatements
     this.isolation = isolation
+    this.#left = leftRoutes
     const [owner, { clock }] = [(): Database => this.owner, inspection]
     this.consistency = new SessionConsistency({ owner, statements, current, notify, clock })
   }
@@ -261,11 +243,7 @@ export class Routes {
   #holds(route: Route, held: ServerLink | null): boolean {
     if (!this.#allows(route, route.access) || route.verdict.moves) return false
     const hasTraces = held?.state.mayHaveTraces === true
-    if (!route.isMovable) {
-      // Another writer, or a shorter way to this one, may have come.
-      const mayRemain = route.report.decision !== 'forward' || hasTraces
-      return mayRemain || this.#nowMs - route.takenMs <= SETTLED_MS
-    }
+    if (!route.isMovable) return hasTraces || this.#isStillShortest(route)
     // After its turn, a session goes to the shortest queue anyway.
     const waitsInQueue =
       (route.owner.local === null ? held?.isWanted === true : this.#costMs === 0) ||
@@ -277,12 +255,17 @@ export class Routes {
     return !route.verdict.moves
   }
 
+  /** Another writer, or a shorter way to this one, may have come. */
+  #isStillShortest({ report, takenMs }: Placed): boolean {
+    return report.decision !== 'forward' || this.#nowMs - takenMs <= SETTLED_MS
+  }
+
   #handleReviewed(): void {
     this.#kept.renew()
     this.isPrimaryFar = this.#servers.readTimes.isPrimaryFar(this.#review.owner)
   }
 
-  #allows(route: Route, access: Access): boolean {
+  #allows(route: Placed, access: Access): boolean {
     const { inspection, database, current } = this.#deps
     const { wishes } = current.transaction
     const { owner } = route
@@ -327,14 +310,42 @@ export class Routes {
   takeAgain(access: Access, receiver: LinkReceiver): ServerLink | null {
     const route = this.#recent.get(access)
     if (route?.owner !== this.#review.owner) return null
-    const holds = route.owner.copyAt(route.peerId)?.ready === true && this.#holds(route, null)
+    const holds = isReady(route) && this.#holds(route, null)
     const link = holds ? this.#kept.again(route.peerId, receiver, route.link) : null
     if (link !== null) this.#follow(route, link)
     return link
   }
 
-  /** Has a transaction placed, and takes a connection for it. @throws MeshError */
+  /** Takes a connection for a transaction or the login. @throws MeshError */
   async take(need: Need, receiver: LinkReceiver, signal: AbortSignal): Promise<ServerLink> {
+    const mayContinue = !this.hasGreeted && (need === 'read' || need === 'write')
+    const link = mayContinue ? await this.#continue(need, receiver) : null
+    return link ?? (await this.#place(need, receiver, signal))
+  }
+
+  /** Takes a free connection on a route that another session has left, if that still holds. */
+  async #continue(access: Access, receiver: LinkReceiver): Promise<ServerLink | null> {
+    const left = this.#left.take(this.#kindOfSession, access)
+    if (left?.placed.owner !== this.#review.owner) return null
+    const placed = { ...left.placed, hints: this.#hints }
+    // The first transaction reviews the load.
+    const holds =
+      this.#allows(placed, access) && (placed.isMovable || this.#isStillShortest(placed))
+    const link = holds && isReady(placed) ? await left.lend(receiver) : null
+    if (link === null) return null
+    const route = { ...placed, link }
+    if (left.isWritable) this.#kept.writable.add(link)
+    this.isPrimaryFar = route.wasSplit && this.#servers.readTimes.isPrimaryFar(route.owner)
+    this.#recent.set(access, route)
+    this.#follow(route, link)
+    return link
+  }
+
+  get #kindOfSession(): string {
+    return `${this.#deps.isReadOnly} ${this.#asked.key}`
+  }
+
+  async #place(need: Need, receiver: LinkReceiver, signal: AbortSignal): Promise<ServerLink> {
     const { database, role, current } = this.#deps
     const { consistency, owner, hasGreeted } = this
     const { hints, isExplaining } = current.transaction.wishes
@@ -467,7 +478,18 @@ export class Routes {
 
   close(): void {
     this.#kept.close()
+    for (const { link, ...placed } of this.#recent.values()) {
+      if (link.forLogin === undefined || placed.hints !== this.#asked.hints) continue
+      if (placed.verdict.moves) continue
+      const isWritable = this.#kept.writable.has(link)
+      this.#left.add({ key: this.#kindOfSession, placed, lend: link.forLogin, isWritable })
+    }
+    this.forget()
   }
+}
+
+function isReady({ owner, peerId }: Placed): boolean {
+  return owner.copyAt(peerId)?.ready === true
 }
 
 const beginsBlock = perShape((text) => statementsOf(text)[0]?.form === 'begin')

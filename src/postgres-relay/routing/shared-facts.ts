@@ -1,6 +1,6 @@
 /**
- * The facts that the sessions of one database and role share: classified statements, greetings, a
- * listener and the primary's defaults. Sessions of different roles must share none of these.
+ * The facts that the sessions of one database and role share: classified statements, greetings, routes,
+ * a listener and the primary's defaults. Sessions of different roles must share none of these.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
 import type { Database } from '../../databases/database.ts'
@@ -9,6 +9,7 @@ import type { RelayInspection } from '../inspection.ts'
 import type { RoleLinks } from '../links/role-links.ts'
 import { PrimaryIsolation } from '../blocks/default-isolation.ts'
 import { StatementAccess } from '../statement-access.ts'
+import { LeftRoutes } from './left-routes.ts'
 
 const SHARED_MAX = 1_000
 
@@ -24,6 +25,7 @@ export interface SharedFacts {
   /** Judges the statements of read-only clients. */
   readonly readerStatements: StatementAccess
   readonly isolation: PrimaryIsolation
+  readonly leftRoutes: LeftRoutes
   /** The login of the latest session, with which the node asks its own questions. */
   role: RoleLinks | undefined
 }
@@ -80,6 +82,7 @@ function createFacts(login: SessionLogin, local: PostgresEngine | null): SharedF
       (sql) => servers.ask(database, sql, { role: facts.role, access: 'write' }),
       inspection.clock,
     ),
+    leftRoutes: new LeftRoutes(),
     role,
   }
   return facts

@@ -47,8 +47,10 @@ export class LeadingReset {
   push(chunk: Buffer): Buffer | ReportFields | null {
     const bytes = this.#answer.length === 0 ? chunk : Buffer.concat([this.#answer, chunk])
     let at = 0
-    while (at + MESSAGE_HEAD_BYTES <= bytes.length && messageEnd(bytes, at) <= bytes.length) {
-      const [body, end] = [at + MESSAGE_HEAD_BYTES, messageEnd(bytes, at)]
+    while (at + MESSAGE_HEAD_BYTES <= bytes.length) {
+      const body = at + MESSAGE_HEAD_BYTES
+      const end = messageEnd(bytes, at)
+      if (end > bytes.length) break
       if (end < body) throw new Error('the server has sent a malformed message')
       if (bytes[at] === BackendMessage.closeComplete) return bytes.subarray(end)
       if (bytes[at] === BackendMessage.error) return readReport(bytes, at)

@@ -1,13 +1,17 @@
 /** Counts where the reads of this node's clients ran, and why those that did not move stayed. */
 import { OTHER } from '../../base/metrics/definition.ts'
 import type { Clock } from '../../base/time/clock.ts'
+import type { Database } from '../../databases/database.ts'
 import type { ReadsView } from '../../databases/views.ts'
 import { STAY_REASONS, type StayReason } from './core/stay-reasons.ts'
+import type { TimedStatement } from './read-times.ts'
 
 const STEP_MS = 15_000
 const STEPS = 20
 const DATABASES_MAX = 256
 const SERVERS_MAX = 64
+/** Up to this time, passing a read on is a large part of its cost. */
+const SHORT_MS = 10
 
 export interface ReadSharesDeps {
   /** Whether the servers of a database report no WAL positions. */
@@ -49,6 +53,7 @@ class Count {
 class DatabaseCount extends Count {
   readonly servers = new Map<string, Count>()
   readonly stays = new Map<StayReason, Count>()
+  readonly shortThroughPeers = new Count()
 }
 
 export class ReadShares {
@@ -81,6 +86,11 @@ export class ReadShares {
     if (stay !== null) countOf(stays, isUnknown ? 'no-positions' : stay).add(step)
   }
 
+  /** Call it after `count` for a short read that a peer has passed on to its PostgreSQL server. */
+  countShortThroughPeer(database: string, nowMs = this.#deps.clock.nowMs()): void {
+    this.#databases.get(database)?.shortThroughPeers.add(Math.floor(nowMs / STEP_MS))
+  }
+
   /** The reads of the last five minutes; null without any. */
   recent(database: string): ReadsView | null {
     const step = Math.floor(this.#deps.clock.nowMs() / STEP_MS)
@@ -93,9 +103,11 @@ export class ReadShares {
         .filter(({ reads }) => reads > 0)
         .map((row) => ({ ...row, ratio: row.reads / total }))
         .sort((one, other) => other.reads - one.reads)
+    const shortThroughPeers = counts.shortThroughPeers.recent(step)
     return {
       windowMs: STEPS * STEP_MS,
       total,
+      ...(shortThroughPeers > 0 && { shortThroughPeers }),
       servers: shares(counts.servers, (peerId) => ({ name: this.#deps.nameOf(peerId), peerId })),
       stays: shares(counts.stays, (code) => ({ code, ...STAY_REASONS[code] })),
     }
@@ -113,6 +125,14 @@ export class ReadShares {
       return { database, servers, stays }
     })
   }
+}
+
+export function isShortThroughPeer(
+  { peerId, durationMs }: Pick<TimedStatement, 'peerId' | 'durationMs'>,
+  database: Pick<Database, 'copyAt'>,
+): boolean {
+  const copy = database.copyAt(peerId)
+  return copy?.engine === null && durationMs - (copy.roundTripMs ?? 0) < SHORT_MS
 }
 
 function countOf<Key>(counts: Map<Key, Count>, key: Key): Count {

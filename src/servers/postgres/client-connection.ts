@@ -25,6 +25,7 @@ import type { RelayDeps } from '../../postgres-relay/inspection.ts'
 import { MESSAGE_HEAD_BYTES } from '../../postgres-protocol/wire/message-splitter.ts'
 import { type Clock } from '../../base/time/clock.ts'
 import { reportOfAbsence } from './login/database-check.ts'
+import { reportsOf } from './login/reports.ts'
 
 /** Size limit of a message before the login, when the sender is not authenticated. */
 const LOGIN_MESSAGE_BYTES_MAX = 10_000
@@ -446,7 +447,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
         this.isRole ? null : services.roles.warningFor(login),
       ])
       const reply = new ServerMessages()
-      for (const [name, value] of Object.entries(reported)) reply.parameterStatus(name, value)
+      reply.raw(reportsOf(reported))
       if (warning !== null) reply.notice(warning)
       this.write(reply.backendKey(processId, key).readyForQuery('I').take())
       this.#messages.allow(MESSAGE_BYTES_MAX)

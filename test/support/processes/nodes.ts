@@ -240,6 +240,7 @@ export class TestMesh {
       dataDirName = name,
       checkout,
       cwd,
+      env,
     }: {
       seeds?: readonly string[]
       args?: readonly string[]
@@ -249,6 +250,7 @@ export class TestMesh {
       /** Another built checkout whose node to run. */
       checkout?: string | undefined
       cwd?: string
+      env?: NodeJS.ProcessEnv
     } = {},
   ): Promise<NodeProcess> {
     const dataDir = join(this.folder, dataDirName, '.reedbase')
@@ -280,7 +282,7 @@ export class TestMesh {
         ...(databaseArgs ?? ['--db', `numbers=${database},threads=1`]),
         ...args,
       ],
-      { cwd, stdio: ['ignore', log.fd, log.fd] },
+      { cwd, env: { ...process.env, ...env }, stdio: ['ignore', log.fd, log.fd] },
     )
     await log.close()
     const node = new NodeProcess(name, dataDir, logPath, child, logOfEarlierLivesBytes)

@@ -10,6 +10,8 @@ import { softwareBuild, softwareVersion } from '../../../base/version.ts'
 import { dataDirOf, viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { fail, type Finding, type Level, ok } from './finding.ts'
+import type { NodesView } from '../../../databases/views.ts'
+import { tunnelFindings } from './read-checks.ts'
 import type { MeshAnswers } from './mesh-checks.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { counted, wrapWords } from '../../output/format.ts'
@@ -239,6 +241,7 @@ async function loadConfiguration(
 async function meshFindings(node: LocalNode, options: NodeOptions | null): Promise<Finding[]> {
   const checks = await import('./mesh-checks.ts')
   let answers: MeshAnswers
+  let views: NodesView[]
   try {
     const [status, members, databases, keys, reachability, pathChecks] = await Promise.all([
       node.ask('status'),
@@ -253,6 +256,14 @@ async function meshFindings(node: LocalNode, options: NodeOptions | null): Promi
       }),
     ])
     answers = { status, members, databases, keys, reachability, pathChecks }
+    views = []
+    for (const { name: database, copies } of databases)
+      if (
+        copies.some(
+          ({ engine, isLocal, isListed }) => engine === 'postgres' && !isLocal && !isListed,
+        )
+      )
+        views.push(await node.ask('nodes', { database }))
   } catch (error) {
     if (!(error instanceof MeshError) || node.signal.aborted) throw error
     return [fail('node', error.message, error.nextStep)]
@@ -265,6 +276,7 @@ async function meshFindings(node: LocalNode, options: NodeOptions | null): Promi
   return [
     ...(lost === null ? [] : [lost]),
     ...checks.meshFindings(answers, { version }),
+    ...tunnelFindings(views),
     ...(await seedPacketFindings(seeds)),
   ]
 }

@@ -7,7 +7,7 @@ import { type NamedSql, prepareNamed } from '../names/released-names.ts'
 import { bindParameters } from '../parameters/bind-parameters.ts'
 import { strings } from '../raw-database.ts'
 import { OpenResult } from '../results/open-result.ts'
-import type { Query, SchemaVersion } from '../schema-version.ts'
+import type { Opening, Query, SchemaVersion } from '../schema-version.ts'
 import type { OutlinedInspection } from './classifier.ts'
 import { mayKeep } from './may-keep.ts'
 import { isByKey } from './key-lookup.ts'
@@ -47,11 +47,37 @@ export function queryOn(run: Pick<QueryRun, 'call'>): Query {
 export async function openStatement(
   run: Pick<QueryRun, 'connection' | 'call' | 'opened'>,
   request: NamedRequest,
-  { isWhole, schema, onBegun }: OpenOptions,
+  options: OpenOptions,
 ): Promise<OpenStatement> {
-  const { sql, parameters, timeZone, dividesIntegers, inspection } = request
-  if (schema !== null && inspection.lookup !== undefined && inspection.callsMacro === false)
+  return await openAs(run, request, await openingOf(run, request, options), options)
+}
+
+/** @throws the engine's own error */
+export async function openingOf(
+  run: Pick<QueryRun, 'call'>,
+  request: NamedRequest,
+  { isWhole, schema }: OpenOptions,
+): Promise<Opening> {
+  const { sql, parameters, inspection } = request
+  if (schema === null) return { isWhole, preparing: 'anew' }
+  if (inspection.lookup !== undefined && inspection.callsMacro === false)
     isWhole ||= await isByKey(inspection.lookup, schema, queryOn(run))
+  if (isWhole && needsNoPreparing(request)) return { isWhole, preparing: 'none' }
+  const isKept =
+    parameters.length > 0 &&
+    sql.length <= KEPT_CHARACTERS_MAX &&
+    (await mayKeep(inspection, schema, queryOn(run)))
+  return { isWhole, preparing: isKept ? 'kept' : 'anew' }
+}
+
+/** @throws as `openStatement` */
+export async function openAs(
+  run: Pick<QueryRun, 'connection' | 'call' | 'opened'>,
+  request: NamedRequest,
+  { isWhole, preparing }: Opening,
+  { schema, onBegun }: Omit<OpenOptions, 'isWhole'>,
+): Promise<OpenStatement> {
+  const { sql, parameters, timeZone, dividesIntegers } = request
   const open = (start: () => Promise<OpenStatement>): Promise<OpenStatement> =>
     run.call(async (connection) => {
       await useCallerRules(connection, request)
@@ -60,17 +86,13 @@ export async function openStatement(
       run.opened(new OpenResult(opened.result, isWhole), leavesConnectionState(opened.type))
       return opened
     })
-  if (schema !== null && isWhole && needsNoPreparing(request))
+  if (preparing === 'none')
     return await open(async () => {
       const result = await duckdb.query(run.connection.raw, sql)
       return { result, type: duckdb.result_statement_type(result) }
     })
 
-  const isKept =
-    schema !== null &&
-    parameters.length > 0 &&
-    sql.length <= KEPT_CHARACTERS_MAX &&
-    (await mayKeep(inspection, schema, queryOn(run)))
+  const isKept = preparing === 'kept' && schema !== null
   const prepare = async (): Promise<duckdb.PreparedStatement> =>
     (await prepareStatement(run, request, request)).statement
   const statement = await (isKept

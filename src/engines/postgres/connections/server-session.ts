@@ -60,6 +60,13 @@ const COMMIT_AND_RESET = Buffer.concat(
   ['COMMIT', ...RESETS].map((sql) => writer.command(sql).take()),
 )
 
+/** Speaks the protocol itself on a connection that it has borrowed. */
+export interface SocketUser {
+  handleData(chunk: Buffer): void
+  handleDrained?(): void
+  handleClosed?(): void
+}
+
 interface Exchange {
   readonly receiver: RowReceiver
   error: Error | null
@@ -88,7 +95,7 @@ export class ServerSession implements MessageHandler {
   readonly #isOwn: boolean
   #run: Exchange | Read | null = null
   /** Receives all data from the server while a link has borrowed the connection. */
-  #borrower: ((chunk: Buffer) => void) | null = null
+  #borrower: SocketUser | null = null
   #hasCleanUp = false
   /** A read has left something that the next must not meet: the connection needs DISCARD ALL. */
   isDirty = false
@@ -99,6 +106,7 @@ export class ServerSession implements MessageHandler {
   readonly #onClosed = guarded((): void => {
     this.#isClosed = this.isDirty = true
     this.#end(this.#run?.error ?? new Error('the server closed the connection'))
+    this.#borrower?.handleClosed?.()
   })
 
   constructor(client: Client, isOwn: boolean) {
@@ -108,12 +116,13 @@ export class ServerSession implements MessageHandler {
     const clientListeners = this.#socket.listeners('data') as Array<(chunk: Buffer) => void>
     this.#socket.removeAllListeners('data')
     readFrom(this.#socket, (chunk) => {
-      if (this.#borrower !== null) this.#borrower(chunk)
+      if (this.#borrower !== null) this.#borrower.handleData(chunk)
       else if (this.#run === null || client.readyForQuery === false)
         for (const listener of clientListeners) listener(chunk)
       else this.#receive(chunk)
     })
     this.#socket.on('close', this.#onClosed)
+    this.#socket.on('drain', () => this.#borrower?.handleDrained?.())
     client.on('error', () => (this.#isClosed = true))
   }
 
@@ -128,9 +137,9 @@ export class ServerSession implements MessageHandler {
     this.#prepared.clear()
   }
 
-  /** Hands the socket to a borrower that speaks the protocol itself; null takes it back. */
-  handOver(receive: ((chunk: Buffer) => void) | null): Socket {
-    this.#borrower = receive
+  /** Passes the socket's events to a borrower; null takes them back. */
+  handOver(borrower: SocketUser | null): Socket {
+    this.#borrower = borrower
     return this.#socket
   }
 

@@ -1,14 +1,18 @@
-/** A session's use of one connection of the pool. */
+/**
+ * A session's hold on a connection of the pool. When that has gone to another session, the link can
+ * point to the next free one. It never serves another session, so a late call harms nobody else.
+ */
 import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { background, guarded } from '../../../base/background.ts'
 import { writeTo } from '../../../base/streams/direct-socket.ts'
 import { cut } from '../connections/query-run.ts'
+import type { SocketUser } from '../connections/server-session.ts'
 import type { ClientPool } from '../pool/client-pool.ts'
 import type { PooledConnection } from '../pool/pooled-connection.ts'
 import type { Holder } from '../pool/server-budget.ts'
 import type { ServerLife } from './server-life.ts'
-import type { LinkLoss, LinkReceiver, LinkState, ServerLink } from './server-link.ts'
+import type { LinkLoss, LinkReceiver, LinkState, LoginLender, ServerLink } from './server-link.ts'
 import { resetLink } from './reset-link.ts'
 import { Turn } from '../pool/core/turn.ts'
 
@@ -19,25 +23,40 @@ export interface PooledLinkDeps {
   readonly cancel: (on: PooledConnection) => Promise<boolean>
 }
 
+/** A session, as all pools see it. */
 export interface Borrower {
   readonly receiver: LinkReceiver
-  readonly again: () => ServerLink | null
   /** Whether it has used its last connection to the end of its turn, while others waited. */
   hadTurn: boolean
   /** Whether it has written or run code on its last connection. */
   hadTraces: boolean
 }
 
-export class PooledLink implements ServerLink, Holder {
+/** The source of further connections like a link's first. */
+export interface Supply {
+  /** Returns one that needs no wait, no login and no question. */
+  readonly takeFree: () => PooledConnection | undefined
+  readonly forLogin: LoginLender
+}
+
+export class PooledLink implements ServerLink, Holder, SocketUser {
   readonly #deps: PooledLinkDeps
-  readonly on: PooledConnection
   readonly #borrower: Borrower
-  receiver: LinkReceiver
-  readonly #socket: Socket
-  readonly state: LinkState
+  readonly #supply: Supply
+  readonly forLogin: LoginLender
   readonly isForSession: boolean
+  readonly #turn = new Turn()
+  /** `#attach` sets these and the following fields for each connection. */
+  on!: PooledConnection
+  state!: LinkState
+  receiver!: LinkReceiver
+  #socket!: Socket
   isSingleUse = false
-  readonly #turn = new Turn(performance.now())
+  /** The server's run in which the connection was taken. */
+  #run: ServerLife['run']
+  /** Whether the session has come straight from a whole turn. */
+  #isBusyClient = false
+  #isPaused = false
   /** Until when a parked connection stays with its session, whoever waits; else Infinity. */
   #keptUntilMs = Infinity
   /** Runs while another caller waits for that time. It outlasts the session's transactions. */
@@ -54,37 +73,61 @@ export class PooledLink implements ServerLink, Holder {
   #cancelling = 0
   /** Time since which the server has been seen waiting for the client; null while it works. */
   #quietSinceMs: number | null = null
-  readonly #onDrain = (): void => this.receiver.handleDrained()
-  readonly #onClose: () => void
 
-  constructor(deps: PooledLinkDeps, on: PooledConnection, borrower: Borrower) {
-    const { server, isForSession } = deps
-    const { run } = server
-    this.#onClose = () => {
-      const lost = server.hasStopped(run).then((is) => this.lose(is ? 'stopped' : 'failed'))
-      background(lost, () => this.lose('failed'))
-    }
+  constructor(deps: PooledLinkDeps, borrower: Borrower, supply: Supply, on: PooledConnection) {
     this.#deps = deps
-    this.isForSession = isForSession
-    this.on = on
-    on.holder = this
     this.#borrower = borrower
-    this.receiver = borrower.receiver
+    this.#supply = supply
+    this.forLogin = supply.forLogin
+    this.isForSession = deps.isForSession
+    this.#attach(on)
+  }
+
+  #attach(on: PooledConnection): void {
+    const { server } = this.#deps
+    this.on = on
     this.state = on.linkState as LinkState
     this.state.isProcessKnown = false
     this.state.allowsLongReads = server.allowsLongReads
-    this.#socket = on.session.handOver((chunk) => this.#receive(chunk))
-    this.#socket.on('drain', this.#onDrain)
-    this.#socket.on('close', this.#onClose)
+    this.receiver = this.#borrower.receiver
+    this.#run = server.run
+    this.#isBusyClient = this.#borrower.hadTurn
+    this.#isOver = this.#isUsed = this.#isPinned = this.isSingleUse = false
+    this.#isAskedBack = this.#isDue = this.#isRetired = false
+    this.#quietSinceMs = null
+    this.#turn.begin(performance.now())
+    on.holder = this
+    this.#socket = on.session.handOver(this)
+    // Callers that already wait have not asked for this connection yet.
+    if (this.isWanted) this.askBack()
   }
 
-  #receive(chunk: Buffer): void {
+  again(): ServerLink | null {
+    const on = this.#isOver ? this.#supply.takeFree() : undefined
+    if (on === undefined) return null
+    this.#attach(on)
+    return this
+  }
+
+  handleData(chunk: Buffer): void {
     try {
       this.receiver.handleData(chunk)
     } catch (error) {
       // The server sent a malformed message.
       this.#socket.destroy(error as Error)
     }
+  }
+
+  handleDrained(): void {
+    this.receiver.handleDrained()
+  }
+
+  handleClosed(): void {
+    const { on } = this
+    const lose = (hasStopped = false): void => {
+      if (this.on === on) this.lose(hasStopped ? 'stopped' : 'failed')
+    }
+    background(this.#deps.server.hasStopped(this.#run).then(lose), () => lose())
   }
 
   /** Passes on what the watch has learned about the server. */
@@ -102,10 +145,14 @@ export class PooledLink implements ServerLink, Holder {
   }
 
   pause(): void {
+    if (this.#isOver) return
+    this.#isPaused = true
     this.#socket.pause()
   }
 
   resume(): void {
+    if (!this.#isPaused) return
+    this.#isPaused = false
     this.#socket.resume()
   }
 
@@ -119,7 +166,12 @@ export class PooledLink implements ServerLink, Holder {
     const { size, budget } = this.#deps.pool
     const { waiters } = budget
     const nowMs = performance.now()
-    this.#keptUntilMs = this.#turn.keepUntilMs(nowMs, size, waiters, this.#hasLongTurn)
+    const hasRested = waiters > 0 && budget.hasRested
+    // A client that has paused need not wait for the whole turn of one that never does.
+    this.#keptUntilMs =
+      hasRested && this.#isBusyClient
+        ? nowMs
+        : this.#turn.keepUntilMs(nowMs, size, waiters, !hasRested && this.#isDearToMove)
     this.#borrower.hadTurn = this.#keptUntilMs === nowMs && waiters > 0
     budget.parked.set(this.on.slot, this)
     // A connection that is no longer pinned returns to the pool.
@@ -128,12 +180,10 @@ export class PooledLink implements ServerLink, Holder {
       this.reclaim()
   }
 
-  /** A session that is dear to move stays longer, while only other busy ones wait. */
-  get #hasLongTurn(): boolean {
+  /** Such a session stays longer, while only other busy ones wait. */
+  get #isDearToMove(): boolean {
     const { prepared } = this.state
-    if (!this.#borrower.hadTraces && prepared.size === Number(prepared.has(''))) return false
-    for (const { rested } of this.#deps.pool.budget.waiting) if (rested.size > 0) return false
-    return true
+    return this.#borrower.hadTraces || prepared.size > Number(prepared.has(''))
   }
 
   unpark(): boolean {
@@ -141,10 +191,6 @@ export class PooledLink implements ServerLink, Holder {
     this.#keptUntilMs = Infinity
     if (wasParked) this.#deps.pool.budget.parked.delete(this.on.slot)
     return wasParked
-  }
-
-  again(): ServerLink | null {
-    return this.#borrower.again()
   }
 
   get dueMs(): number {
@@ -246,9 +292,7 @@ export class PooledLink implements ServerLink, Holder {
     this.#isOver = true
     this.#borrower.hadTraces = this.state.mayHaveTraces
     this.unpark()
-    this.#socket.resume()
-    this.#socket.off('drain', this.#onDrain)
-    this.#socket.off('close', this.#onClose)
+    this.resume()
     on.session.handOver(null)
     on.holder = null
     // A late cancel request or notification would reach the next user.

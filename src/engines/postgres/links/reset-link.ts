@@ -12,6 +12,8 @@ import { cut } from '../connections/query-run.ts'
 
 const ANSWER_MS = 5_000
 const writer = new MessageWriter()
+/** Most clients of a node have the same settings. */
+let latest = { settings: '', messages: writer.query('DISCARD ALL').take() }
 
 /** `settings` is a query to run after the reset, or empty. */
 export function resetLink(
@@ -20,9 +22,8 @@ export function resetLink(
   finish: (outcome: 'clean' | 'broken') => void,
 ): void {
   const state = linkState as LinkState
-  const queries = settings === '' ? ['DISCARD ALL'] : ['DISCARD ALL', settings]
   const reader = new MessageReader()
-  let unanswered = queries.length
+  let unanswered = settings === '' ? 1 : 2
   const fail = (): void => cut(client)
   const handler: MessageHandler = {
     handleRows: () => undefined,
@@ -38,8 +39,15 @@ export function resetLink(
     },
   }
   // The pool forgets a connection when its socket closes.
-  const socket = session.handOver(guarded((chunk: Buffer) => reader.push(chunk, handler), fail))
+  const handleData = guarded((chunk: Buffer) => reader.push(chunk, handler), fail)
+  const socket = session.handOver({ handleData })
   const timer = setTimeout(fail, ANSWER_MS).unref()
-  for (const sql of queries) writer.query(sql)
-  writeTo(socket, writer.take())
+  writeTo(socket, messagesFor(settings))
+}
+
+function messagesFor(settings: string): Buffer {
+  if (settings === latest.settings) return latest.messages
+  writer.query('DISCARD ALL')
+  latest = { settings, messages: (settings === '' ? writer : writer.query(settings)).take() }
+  return latest.messages
 }

@@ -126,6 +126,9 @@ export const NO_RECEIVER: LinkReceiver = {
   isQuiet: () => true,
 }
 
+/** Borrows a connection for a session that logs in. Null unless one is free at once. */
+export type LoginLender = (receiver: LinkReceiver) => Promise<ServerLink | null>
+
 export interface ServerLink {
   /** Gets the link's events. It begins as the borrower's, who may put another in its place. */
   receiver: LinkReceiver
@@ -148,6 +151,8 @@ export interface ServerLink {
   unpark(): boolean
   /** Borrows another connection like this one, which has gone. Null unless one is free at once. */
   again?(): ServerLink | null
+  /** Lends such connections to later sessions. It keeps nothing of this one alive. */
+  readonly forLogin?: LoginLender
   /** Whether the limit allows a statement that pins the connection. */
   mayPin(): boolean
   /**

@@ -8,7 +8,7 @@ import type { RoleLogin } from '../connections/role-login.ts'
 import type { SessionUse } from '../pool/client-pool.ts'
 import type { PooledConnection } from '../pool/pooled-connection.ts'
 import { CodeReading, type VersionSource } from './code-reading.ts'
-import { type Borrower, PooledLink, type PooledLinkDeps } from './pooled-link.ts'
+import { type Borrower, PooledLink, type PooledLinkDeps, type Supply } from './pooled-link.ts'
 import { type ServerFacts, ServerFactsReader } from './server-facts.ts'
 import { freshState, IN_HOT_STANDBY, type LinkReceiver, type ServerLink } from './server-link.ts'
 
@@ -40,6 +40,8 @@ export interface Lender {
   readonly mayServe: (on: PooledConnection) => boolean
 }
 
+const borrowers = new WeakMap<LinkReceiver, Borrower>()
+
 export class ServerLinks {
   readonly #deps: ServerLinksDeps
   readonly #facts: ServerFactsReader
@@ -49,8 +51,8 @@ export class ServerLinks {
   #loadedAt: string | null = null
   #reloads = 0
   readonly #code: CodeReading
-  /** Sessions that have asked for a connection. */
-  readonly #borrowers = new WeakMap<LinkReceiver, Borrower>()
+  /** Sessions that have asked for a connection here. */
+  readonly #known = new WeakSet<LinkReceiver>()
   #isAskingForLocks = false
   #silence: NodeJS.Timeout | undefined
 
@@ -81,44 +83,63 @@ export class ServerLinks {
     { acquire, mayServe }: Lender,
     login?: RoleLogin,
   ): Promise<ServerLink> {
-    const { server, pool, termsOf } = this.#deps
     const askedMs = performance.now()
-    const known = this.#borrowers.get(receiver)
-    // A peer does not say which of its sessions are new.
-    const isNew = receiver.handleWanted === undefined && known === undefined
-    const sinceMs = askedMs - (isNew ? this.#facts.ageForLogin(askedMs) : FACTS_MS)
-    if (!this.#facts.isReadSince(sinceMs)) await this.#facts.readSince(sinceMs)
+    await this.#readFacts(receiver, askedMs)
     const needsUnused = this.#hasLoginTriggers
     const isVerified = login?.keys !== undefined && login.isAccepted !== true && !needsUnused
-    const role = login && { login, askedMs, terms: isVerified ? await termsOf(login.user) : null }
-    const use = { role, defaults: () => this.#defaults, needsUnused, hadTurn: known?.hadTurn }
-    const { run } = server
-    const again = (): ServerLink | null => {
-      const isSame = server.run === run && !this.#hasLoginTriggers && pool.knownDefaults() !== null
-      const on = isSame ? pool.acquireFree(use, mayServe) : undefined
-      return on === undefined ? null : this.#lend(on, borrower)
-    }
-    const borrower = { receiver, again, hadTurn: false, hadTraces: known?.hadTraces === true }
-    this.#borrowers.set(receiver, borrower)
-    const link = this.#lend(await acquire(use), borrower)
+    const terms = isVerified ? await this.#deps.termsOf(login.user) : null
+    const borrower = borrowerOf(receiver)
+    const role = login && { login, askedMs, terms }
+    const use = { role, defaults: this.#readDefaults, needsUnused, hadTurn: borrower.hadTurn }
+    const supply = this.#supplyOf(use, mayServe)
+    const link = new PooledLink(this.#deps, borrower, supply, this.#prepare(await acquire(use)))
     link.isSingleUse = needsUnused
     return link
   }
 
-  #lend(on: PooledConnection, borrower: Borrower): PooledLink {
-    const { server } = this.#deps
+  readonly #readDefaults = (): string => this.#defaults
+
+  /** Returns null if the facts are new enough for the session. */
+  #readFacts(receiver: LinkReceiver, nowMs: number): Promise<void> | null {
+    // A peer does not say which of its sessions are new.
+    const isNew = receiver.handleWanted === undefined && !this.#known.has(receiver)
+    this.#known.add(receiver)
+    const sinceMs = nowMs - (isNew ? this.#facts.ageForLogin(nowMs) : FACTS_MS)
+    return this.#facts.isReadSince(sinceMs) ? null : this.#facts.readSince(sinceMs)
+  }
+
+  #supplyOf(use: SessionUse, mayServe: Lender['mayServe']): Supply {
+    const { server, pool } = this.#deps
+    const { run } = server
+    const supply: Supply = {
+      takeFree: () => {
+        const isSame =
+          server.run === run && !this.#hasLoginTriggers && pool.knownDefaults() !== null
+        const on = isSame ? pool.acquireFree(use, mayServe) : undefined
+        return on && this.#prepare(on)
+      },
+      forLogin: async (receiver) => {
+        await this.#readFacts(receiver, performance.now())
+        const on = supply.takeFree()
+        return on === undefined
+          ? null
+          : new PooledLink(this.#deps, borrowerOf(receiver), supply, on)
+      },
+    }
+    return supply
+  }
+
+  #prepare(on: PooledConnection): PooledConnection {
+    const { isStandby } = this.#deps.server
     on.linkState ??= freshState(
       on.reported,
       { processId: on.backendPid, isShared: on.client.isShared, isDirect: on.isDirect },
       this.#code,
     )
     // PostgreSQL 13 does not report this, and an idle connection has not reported a promotion yet.
-    if (!server.isStandby || !on.reported.has(IN_HOT_STANDBY))
-      on.reported.set(IN_HOT_STANDBY, server.isStandby ? 'on' : 'off')
-    const link = new PooledLink(this.#deps, on, borrower)
-    // Callers that already wait have not asked for this connection yet.
-    if (link.isWanted) link.askBack()
-    return link
+    if (!isStandby || !on.reported.has(IN_HOT_STANDBY))
+      on.reported.set(IN_HOT_STANDBY, isStandby ? 'on' : 'off')
+    return on
   }
 
   #handleFacts({ settings, loadedAt, hasLoginTriggers }: ServerFacts): void {
@@ -204,4 +225,11 @@ export class ServerLinks {
     clearTimeout(this.#silence)
     this.endAll()
   }
+}
+
+function borrowerOf(receiver: LinkReceiver): Borrower {
+  let borrower = borrowers.get(receiver)
+  if (borrower === undefined)
+    borrowers.set(receiver, (borrower = { receiver, hadTurn: false, hadTraces: false }))
+  return borrower
 }

@@ -13,6 +13,7 @@ import { cut, type RunClient } from '../connections/query-run.ts'
 import { isFull, isRoleRefusal, verdictOf } from '../connections/role-login.ts'
 import { AcceptedLogins, type RoleUse } from './accepted-logins.ts'
 import type { Group, Limit, Slot, Waiter } from './core/connection-queue.ts'
+import { IdleConnections } from './idle-connections.ts'
 import { PoolLimits } from './pool-limits.ts'
 import {
   abandon,
@@ -65,8 +66,7 @@ export class ClientPool implements BudgetMember {
   readonly asked: number
   readonly #logins = new AcceptedLogins()
   readonly #open = new Map<Slot, PooledConnection>()
-  /** The open connections that nobody has, in the order of their release. */
-  readonly #released = new Map<Slot, PooledConnection>()
+  readonly #idle = new IdleConnections()
   readonly #connecting = new Set<pg.Client>()
   readonly #closing = new Map<PooledConnection, Promise<void>>()
   /** Ends the wait of each caller. */
@@ -147,7 +147,7 @@ export class ClientPool implements BudgetMember {
     const group = this.limits.groupOf('session', login?.user ?? this.limits.names.user)
     const on = this.budget.makeRoom(group) ? this.#findIdle(use) : undefined
     if (on === undefined || needsReset(on, use) || !mayServe(on)) return undefined
-    this.#released.delete(on.slot)
+    this.#idle.take(on)
     this.budget.set(on.slot, 'used', group.limits)
     return on
   }
@@ -208,7 +208,7 @@ export class ClientPool implements BudgetMember {
     this.#hasWarned = true
     if (strays < STRAY_LOGINS_MAX) return
     // The watch follows the address, unless that would end the work at a replica.
-    if (this.#watched?.state === 'primary' || this.#idle.length === this.size)
+    if (this.#watched?.state === 'primary' || this.#idle.all.length === this.size)
       this.#target.choice.found?.onUnfit?.(error)
     throw error
   }
@@ -254,7 +254,8 @@ export class ClientPool implements BudgetMember {
         mayOpen: () => typeof use !== 'object' || this.#mayLogIn(use.role),
         grant: (slot, replaced) => {
           end()
-          this.#released.delete(slot)
+          const on = this.#open.get(slot)
+          if (on !== undefined) this.#idle.take(on)
           resolve({ slot, closing: replaced.map((one) => this.budget.occupants.get(one)?.close()) })
         },
       }
@@ -279,25 +280,30 @@ export class ClientPool implements BudgetMember {
 
   /** Returns the latest idle connection that serves the use, if possible without a reset. */
   #findIdle(use: PoolUse): PooledConnection | undefined {
-    const serves = typeof use === 'object' ? this.#servesSession(use) : hasFormats
-    const idle = this.#idle.filter((on) => serves(on) && this.#isAtServer(on))
-    return idle.findLast((on) => !needsReset(on, use)) ?? idle.at(-1)
-  }
-
-  #servesSession(use: SessionUse): (on: PooledConnection) => boolean {
-    const { role, needsUnused } = use
+    const role = typeof use === 'object' ? use.role : undefined
     const roleId = role === undefined ? null : this.#logins.find(role)?.id
-    const defaults = use.defaults()
-    const takesOldDefaults = !this.#mayLogIn(role)
-    return (on) =>
-      on.roleId === roleId &&
-      (on.defaults === defaults || takesOldDefaults) &&
-      !(needsUnused && on.isUsed) &&
-      (!on.hasFormats || defaults === this.#alikeDefaults)
+    if (roleId === undefined) return undefined
+    const stack = this.#idle.stackOf(roleId)
+    let afterReset: PooledConnection | undefined
+    for (let at = stack.length - 1; at >= 0; at--) {
+      const on = stack[at] as PooledConnection
+      const isDear = needsReset(on, use)
+      if (on.slot.state !== 'idle' || (isDear && afterReset !== undefined)) continue
+      if (!this.#serves(on, use) || !this.#isAtServer(on)) continue
+      if (!isDear) return on
+      afterReset = on
+    }
+    return afterReset
   }
 
-  get #idle(): PooledConnection[] {
-    return [...this.#released.values()].filter(({ slot }) => slot.state === 'idle')
+  #serves(on: PooledConnection, use: PoolUse): boolean {
+    if (typeof use !== 'object') return on.hasFormats
+    const defaults = use.defaults()
+    return (
+      (on.defaults === defaults || !this.#mayLogIn(use.role)) &&
+      !(use.needsUnused && on.isUsed) &&
+      (!on.hasFormats || defaults === this.#alikeDefaults)
+    )
   }
 
   async #connect(
@@ -352,7 +358,7 @@ export class ClientPool implements BudgetMember {
   /** `isCheck`: the connection was opened only to check a password, so it replaces an idle one. */
   #add(on: PooledConnection, isCheck: boolean): void {
     const { client, slot, user, roleId, defaults } = on
-    const alike = this.#idle.filter((idle) => idle.roleId === roleId && !idle.hasFormats)
+    const alike = this.#idle.all.filter((idle) => idle.roleId === roleId && !idle.hasFormats)
     for (const [at, idle] of alike.entries())
       if ((defaults !== null && idle.defaults !== defaults) || (isCheck && at === 0))
         background(idle.close())
@@ -376,7 +382,7 @@ export class ClientPool implements BudgetMember {
     if (isDiscarded) on.session.handleDiscarded()
     const isKept = state === 'clean' && this.#closed === null && this.#isAtServer(on)
     if (!isKept || !this.#open.has(slot)) return background(on.close())
-    this.#released.set(slot, on)
+    this.#idle.add(on)
     this.#timer ??= setInterval(
       guarded(() => this.#expire()),
       GROWN_IDLE_MS / 2,
@@ -409,22 +415,22 @@ export class ClientPool implements BudgetMember {
   }
 
   closeIdle(): void {
-    for (const on of this.#idle) background(on.close())
+    for (const on of this.#idle.all) background(on.close())
   }
 
   #expire(): void {
-    for (const on of this.#idle) {
+    for (const on of this.#idle.all) {
       const idleMs = this.#open.size > this.#target.connectionsMax ? GROWN_IDLE_MS : IDLE_MS
       if (performance.now() - on.slot.sinceMs >= idleMs) background(on.close())
     }
-    if (this.#idle.length > 0) return
+    if (this.#idle.all.length > 0) return
     clearInterval(this.#timer)
     this.#timer = undefined
   }
 
   async #close(on: PooledConnection, end = logOut): Promise<void> {
     if (!this.#open.delete(on.slot)) return await this.#closing.get(on)
-    this.#released.delete(on.slot)
+    this.#idle.delete(on)
     this.budget.set(on.slot, 'used')
     const closing = end(on).finally(() => {
       this.#closing.delete(on)
@@ -461,10 +467,6 @@ export class ClientPool implements BudgetMember {
     if (this.connections.length > 0) await this.#closed.promise
     this.budget.leave(this)
   }
-}
-
-function hasFormats(on: PooledConnection): boolean {
-  return on.hasFormats
 }
 
 /** Whether the pool must reset the connection. Sessions do that themselves for one another. */

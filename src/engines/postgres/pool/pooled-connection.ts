@@ -139,7 +139,7 @@ export async function abandon(
   isBusy: boolean,
   cancel: () => Promise<unknown>,
 ): Promise<void> {
-  const socket: Socket = on.session.handOver(() => undefined)
+  const socket: Socket = on.session.handOver({ handleData: () => undefined })
   if (socket.destroyed) return
   const ask = guarded(() => background(cancel()))
   const timers = [setInterval(ask, CANCEL_MS), setTimeout(() => socket.destroy(), ABANDONED_MS)]

@@ -205,6 +205,12 @@ export class ServerBudget {
     return this.waiters > 0
   }
 
+  /** Whether a caller waits that has not just had a turn. */
+  get hasRested(): boolean {
+    for (const { rested } of this.#queue.waiting) if (rested.size > 0) return true
+    return false
+  }
+
   #serve(): void {
     if (!this.hasWaiters) return
     const unblocked = [...this.#queue.waiting].filter(({ blockedBy }) => blockedBy === null)

@@ -7,7 +7,6 @@ import { writeFileSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { listenLocal } from '../../../base/local/listen-local.ts'
 import { collectBuffersEarly } from '../../../base/process/buffer-collection.ts'
-import { collectWhenIdle } from '../../../base/process/idle-collection.ts'
 import type { Log } from '../../../base/log.ts'
 import { QueryServer } from '../../../query-protocol/server/server.ts'
 import { QUERY_PROTOCOL } from '../../../query-protocol/types.ts'
@@ -58,7 +57,6 @@ async function main(socketPath: string): Promise<void> {
   const log = logOf({})
   offerToOutOfMemoryKiller(log)
   collectBuffersEarly()
-  collectWhenIdle()
   const databases = new HostedDatabases(log, (database, refusal) => {
     sendToNode({ kind: 'reopened', database, refusal: refusal && errorMessage(refusal) })
   })

@@ -108,7 +108,7 @@ export function assignedSql(
   const { sql, constant } = value
   const isPlainNumber =
     /^(?:int|numeric|float8)/.test(assigned.type.name) &&
-    /^-?\d{1,15}(?:\.\d{1,12})?$/.test(constant ?? '')
+    /^-?\d{1,15}(?:\.\d{1,12})?$/.test(constant?.text ?? '')
   const isPlain =
     constant === null || isPlainNumber || assigned.sql === castAs(sql, assigned.type).sql
   return isPlain ? sql : assigned.sql

@@ -53,7 +53,7 @@ export function apply(
   const types = given.map(({ type }) => type.name)
   // A view shows `jsonb` as `json`, so this may join two documents and not two texts.
   const isDocument = ({ type, constant }: Value): boolean =>
-    isJson(type) || (type.name === 'unknown' && /^\s*[[{].*[\]}]\s*$/s.test(constant ?? ''))
+    isJson(type) || (type.name === 'unknown' && /^\s*[[{].*[\]}]\s*$/s.test(constant?.text ?? ''))
   const joinsJson = name === '||' && types.includes('json') && given.every(isDocument)
   const signature = chooseOverload(name, joinsJson ? ['jsonb', 'jsonb'] : types)
   const isForeign =

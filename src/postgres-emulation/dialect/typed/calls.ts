@@ -139,6 +139,6 @@ function sequenceOf(node: unknown, scope: Scope): Value {
   const [kind, fields] = unwrap(node)
   if (kind === 'TypeCast') return sequenceOf(fields['arg'], scope)
   const value = convert(valueOf(node, scope), TEXT, scope.context)
-  if (typeof value.constant !== 'string') return value
-  return { sql: writtenSequence(value.constant, scope.context.publicSchema), type: TEXT }
+  if (!value.constant) return value
+  return { sql: writtenSequence(value.constant.text, scope.context.publicSchema), type: TEXT }
 }

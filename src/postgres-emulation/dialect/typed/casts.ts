@@ -51,8 +51,8 @@ export function convert(value: Value, to: SqlType, context: Context): Value {
     return mapItems(value, (item) => convert(item, itemOf(to), context))
   if (to.name === 'text') return from.name === 'bool' ? castAs(sql, TEXT) : textOf(value, context)
   if (from.name === 'text' || `${from.name}>${to.name}` === 'json>jsonb') {
-    if (typeof value.constant === 'string' && !hasParameter(sql))
-      return readAs(untypedText(value.constant), to, context)
+    if (value.constant && !hasParameter(sql))
+      return readAs(untypedText(value.constant.text), to, context)
     return fromText(value, type, context)
   }
   return convertScalar(computable(value), type, context)
@@ -63,7 +63,8 @@ function convertScalar(value: Value, to: SqlType, context: Context): Value {
   const cast = `${from.name}>${to.name}`
   if (ALIKE.test(cast)) return castAs(sql, { ...to, hasOtherText: from.hasOtherText })
   if (isInteger(from) && to.name === 'numeric') {
-    const type = sql === constant ? typeOfNumber(constant) : widest([from])
+    const isSpelled = !hasParameter(sql) && sql === constant?.text
+    const type = isSpelled ? typeOfNumber(sql) : widest([from])
     return { ...castAs(sql, type), constant }
   }
   if (isFloat(from) && to.name === 'numeric') return fromFloat(value)
@@ -117,7 +118,7 @@ export function cast(value: Value, to: SqlType, context: Context): Value {
       : castAs(exact.sql, to)
   }
   if (name === 'text') {
-    const last = Array.from(constant ?? '')[size - 1] ?? ' '
+    const last = Array.from(constant?.text ?? '')[size - 1] ?? ' '
     if (declared === 'bpchar' && constant !== null && last === ' ')
       context.mayDiffer('DuckDB does not pad a char(n) with spaces', 'Cast it to varchar(n).')
     return {
@@ -126,7 +127,7 @@ export function cast(value: Value, to: SqlType, context: Context): Value {
     }
   }
   if (name.startsWith('timestamp')) return roundTime(computable(converted), size)
-  const bits = { int4: 32, int8: 64 }[value.type.name] ?? constant?.replace(/^b/, '').length
+  const bits = { int4: 32, int8: 64 }[value.type.name] ?? constant?.text.replace(/^b/, '').length
   if (name === 'bit' && bits !== size)
     context.differs('DuckDB ignores the size of the type bit', 'Leave it out.')
   if (name !== 'bit' && size < 6)
@@ -139,7 +140,7 @@ export function cast(value: Value, to: SqlType, context: Context): Value {
 
 /** Rounds half away from the year 2000, from which PostgreSQL counts. */
 function roundTime({ sql, type, constant }: Value, precision: number): Value {
-  const isSpelled = typeof constant === 'string' && !hasParameter(sql)
+  const isSpelled = Boolean(constant) && !hasParameter(sql)
   const places = isSpelled ? (/:\d\d\.(\d+)/.exec(sql)?.[1]?.replace(/0+$/, '').length ?? 0) : 6
   if (precision >= Math.min(places, 6)) return { sql, type }
   const since2000 = 'CAST(epoch_us($1) - 946684800000000 AS DECIMAL(20,0))'
@@ -154,10 +155,10 @@ const TIME_PRECISIONS: Readonly<Record<string, number>> = { TIMESTAMP_S: 0, TIME
 export function assign(value: Value, column: SqlType, context: Context): Value {
   const { name, engine = '', digits } = column
   if (name === 'native' && value.type.name !== 'unknown') return value
-  if (value.type.name === 'unknown' && typeof value.constant === 'string') {
-    if (/^(?:U?HUGEINT|UBIGINT|BIGNUM)$/.test(engine)) checkWhole(value.constant)
+  if (value.type.name === 'unknown' && value.constant) {
+    if (/^(?:U?HUGEINT|UBIGINT|BIGNUM)$/.test(engine)) checkWhole(value.constant.text)
     // DuckDB reads the text for a type of its own, and the other values are still translated.
-    if (name === 'native' && !(isNestedList(column) && value.constant.startsWith('{')))
+    if (name === 'native' && !(isNestedList(column) && value.constant.text.startsWith('{')))
       return convert(value, TEXT, context)
   }
   // DuckDB finds the labels of an enum by itself.
@@ -186,7 +187,7 @@ export function assign(value: Value, column: SqlType, context: Context): Value {
 /** PostgreSQL cuts a text that is too long for its column, if only spaces are lost. */
 export function withoutSurplusSpaces(value: Value, length: number): Value {
   const { sql, type, constant } = value
-  if (constant === null || constant?.endsWith(' ') === false) return value
+  if (constant === null || constant?.text.endsWith(' ') === false) return value
   if ((type.checkedLength ?? Infinity) <= length) return value
   // A pattern is slower, but computes the text only once. RE2 counts up to 1,000.
   if (!mayRepeat(sql) || /SELECT |unnest\(/.test(sql))
@@ -201,7 +202,7 @@ export function withoutSurplusSpaces(value: Value, length: number): Value {
 function mayLosePlaces({ type, constant, exactTo }: Value, scale: number): boolean {
   if (exactTo === undefined && (type.digits?.scale ?? Infinity) <= scale) return false
   if (constant === undefined) return true
-  const number = Number(constant)
+  const number = Number(constant?.text ?? 0)
   return Number(number.toFixed(scale)).toPrecision(15) !== number.toPrecision(15)
 }
 
@@ -237,7 +238,7 @@ export function unify(values: readonly Value[], context: Context): Value[] {
   const types = converted.filter(({ constant }) => constant !== null).map(({ type }) => type)
   const finest = types.find(hasNanoseconds)
   if (finest !== undefined) {
-    const isFar = values.some(({ constant }) => BEYOND_NANOSECONDS.test(constant ?? ''))
+    const isFar = values.some(({ constant }) => BEYOND_NANOSECONDS.test(constant?.text ?? ''))
     return converted.map(({ sql }) => castAs(sql, isFar ? { name: finest.name } : finest))
   }
   const hasOtherText = types.some((type) => type.hasOtherText)

@@ -68,7 +68,7 @@ export function comparable(operator: string, values: readonly Value[], context: 
     types.every(({ name, declared }) => name === 'unknown' || declared?.endsWith('char'))
   )
     return all().map((each) =>
-      each.type.declared === 'varchar' || each.constant?.endsWith(' ')
+      each.type.declared === 'varchar' || each.constant?.text.endsWith(' ')
         ? { ...each, sql: `rtrim(${each.sql}, ' ')` }
         : each,
     )
@@ -84,9 +84,9 @@ export function asLabels(values: readonly Value[], isOrdering: boolean, context:
     if (value.type.name !== 'unknown') return value
     const { engine = '' } = typed.type
     const isLabel =
-      typeof value.constant !== 'string' ||
+      !value.constant ||
       !engine.startsWith('ENUM(') ||
-      engine.includes(sqlString(value.constant))
+      engine.includes(sqlString(value.constant.text))
     if (isOrdering && !isLabel) throw new NotPostgres('a text that is no label')
     const text = convert(value, TEXT, context)
     return isOrdering ? { sql: `cast_to_type(${text.sql}, ${typed.sql})`, type: typed.type } : text
@@ -112,9 +112,11 @@ function asNumbers(operator: string, values: readonly Value[], context: Context)
   // An integer of 128 bits has one digit more than any DECIMAL.
   const huge = values.find(({ type }) => type.engine !== undefined)?.type
   const isWhole = ({ type, constant }: Value): boolean =>
-    type === huge || /^\d{1,39}$/.test(constant ?? '')
+    type === huge || /^\d{1,39}$/.test(constant?.text ?? '')
   if (huge?.name === 'numeric' && values.every(isWhole))
-    return values.map(({ sql, constant }) => castAs(constant ? sqlString(constant) : sql, huge))
+    return values.map(({ sql, constant }) =>
+      castAs(constant?.text ? sqlString(constant.text) : sql, huge),
+    )
   if (values.some(({ type }) => isApproximate(type))) return asApproximate(operator, values)
   // One number with unknown digits can be compared exactly with any others.
   const endless = values.filter((value) => value.exactTo !== undefined)
@@ -201,7 +203,7 @@ export function quantify(
 
 /** Returns the items of an array that the statement spells out; otherwise none. */
 function itemsOf({ items, constant, parameter, type }: Value): readonly Value[] {
-  if (type.name !== 'unknown' || parameter !== undefined || constant?.startsWith('{') !== true)
+  if (type.name !== 'unknown' || parameter !== undefined || constant?.text.startsWith('{') !== true)
     return items ?? []
-  return flatItems(constant).map((text) => (text === null ? NULL : untypedText(text)))
+  return flatItems(constant.text).map((text) => (text === null ? NULL : untypedText(text)))
 }

@@ -1,4 +1,5 @@
 /** Reads constants and parameters as PostgreSQL does, once their type is known. */
+import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import { engineLiteral, engineParameter, jsonbText, plainNumeric } from '../../encoding/literals.ts'
 import type { TypeName } from '../../encoding/types.ts'
@@ -11,6 +12,7 @@ import { unsupported } from '../schema/draft.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
 import { type Context, NotPostgres } from './context.ts'
 import { typeOfNumber, widest } from './numerics.ts'
+import type { TextReader } from './rebinding.ts'
 import {
   arrayOf,
   BOOL,
@@ -41,24 +43,25 @@ export function constantOf(fields: Fields, context: Context): Value {
   return readAs(untypedText(String(content('bsval'))), { name: 'bit' }, context)
 }
 
-export function untypedText(constant: string): Value {
-  return { sql: sqlString(constant), type: UNKNOWN, constant }
+export function untypedText(text: string): Value {
+  return { sql: sqlString(text), type: UNKNOWN, constant: { text } }
 }
 
 function numberOf(written: string): Value {
   if (/^-?0[xob]/i.test(written)) throw new NotPostgres(written)
   if (!/^-?\d{1,19}$/.test(written)) return numericOf(plainNumeric(written))
   const number = BigInt(written)
-  const constant = String(number)
-  if (BigInt.asIntN(32, number) === number) return { sql: constant, type: INT4, constant }
-  if (BigInt.asIntN(64, number) === number) return { ...castAs(constant, INT8), constant }
-  return numericOf(constant)
+  const text = String(number)
+  const constant = { text }
+  if (BigInt.asIntN(32, number) === number) return { sql: text, type: INT4, constant }
+  if (BigInt.asIntN(64, number) === number) return { ...castAs(text, INT8), constant }
+  return numericOf(text)
 }
 
-function numericOf(constant: string): Value {
-  const type = typeOfNumber(constant)
+function numericOf(text: string): Value {
+  const type = typeOfNumber(text)
   const isLiteral = (type.digits?.scale ?? 0) > 0
-  return { sql: isLiteral ? constant : castAs(sqlString(constant), type).sql, type, constant }
+  return { sql: isLiteral ? text : castAs(sqlString(text), type).sql, type, constant: { text } }
 }
 
 /**
@@ -72,7 +75,7 @@ export function readAs(value: Value, wanted: SqlType, context: Context): Value {
     const isInvalid = error instanceof SessionError && /^22(?:P02|007)$/.test(error.code)
     if (!isInvalid) throw error
     if (itemOf(wanted).name === 'numeric') throw new NotPostgres(error.message)
-    if (isInteger(itemOf(wanted))) checkWhole(value.constant ?? '')
+    if (isInteger(itemOf(wanted))) checkWhole(value.constant?.text ?? '')
     // PostgreSQL refuses this text, so it may be in DuckDB's own form, as '[1, 2]' is.
     return castAs(read(value, TEXT, context).sql, wanted)
   }
@@ -86,38 +89,66 @@ export function checkWhole(text: string): void {
   if (FRACTION.test(text)) throw wrongSyntax('int4', text)
 }
 
-function read({ constant = null, parameter }: Value, wanted: SqlType, context: Context): Value {
+function read(value: Value, wanted: SqlType, context: Context): Value {
   const { parameters, timeZone } = context
-  const { name } = itemOf(wanted)
+  const [{ parameter }, { name }] = [value, itemOf(wanted)]
+  const isPlain = isOffered(name) && wanted.engine?.endsWith('_NS') !== true
+  if (parameter !== undefined && isPlain) {
+    const placed = parameters.placeText(parameter, textReader(wanted, timeZone))
+    if (placed !== null) return placed
+  }
+  const constant = value.constant?.text ?? null
   if (name === 'native' && constant !== null)
     throw isNestedList(wanted) && constant.startsWith('{')
       ? severalDimensions()
       : new NotPostgres(constant)
   // PostgreSQL has no nanoseconds.
   if (wanted.engine?.endsWith('_NS') === true && /\.\d{7}/.test(constant ?? ''))
-    return castAs(read({ sql: '', type: UNKNOWN, constant, parameter }, TEXT, context).sql, wanted)
+    return castAs(read(value, TEXT, context).sql, wanted)
   if (context.isStored && wanted.engine?.startsWith('ENUM') === true)
     context.mayDiffer(
       'DuckDB would keep the present labels of this enum for good',
       'Cast the constant to its type.',
     )
   if (name === 'record') throw unsupported('a text as a row', 'Write ROW(…).')
-  const text = constant === null ? null : canonicalText(constant, wanted, context)
+  if (constant !== null && name.endsWith('foreign')) checkForeign(constant, wanted, context)
+  const text = constant === null ? null : canonicalText(constant, wanted)
   const type = typeFor(text, wanted)
-  const form = { name: readerOf(name), isArray: isArray(wanted) }
-  if (text?.toLowerCase() === 'now' && /^(?:date|timestamp)/.test(wanted.name))
-    return castAs('now()', type)
+  const form = formOf(wanted)
+  if (text !== null && isNow(text, wanted)) return castAs('now()', type)
   if (parameter !== undefined) {
-    const isText = text === null || wanted.name === 'numeric'
-    const bound = isText ? text : engineParameter(form, text, timeZone)
-    return { ...parameters.place(parameter, type, bound), constant: text }
+    const bound = text === null ? null : boundValue(text, wanted, timeZone)
+    return {
+      ...parameters.place(parameter, type, bound),
+      constant: text === null ? null : { text },
+    }
   }
   if (text === null) return { ...castAs('NULL', type), constant: null }
   if (wanted.name === 'numeric') return numericOf(text)
   const sql =
     form.name === 'text' && !form.isArray ? sqlString(text) : engineLiteral(form, text, timeZone)
   const needsCast = /^(?:enum|json|numeric)/.test(name)
-  return { sql: needsCast ? castAs(sql, type).sql : sql, type, constant: text }
+  return { sql: needsCast ? castAs(sql, type).sql : sql, type, constant: { text } }
+}
+
+function textReader(wanted: SqlType, timeZone: string): TextReader {
+  return (given) => {
+    const text = canonicalText(given, wanted)
+    if (isNow(text, wanted)) return null
+    return { text, type: typeFor(text, wanted), value: boundValue(text, wanted, timeZone) }
+  }
+}
+
+function isNow(text: string, { name }: SqlType): boolean {
+  return /^(?:date|timestamp)/.test(name) && text.toLowerCase() === 'now'
+}
+
+function boundValue(text: string, wanted: SqlType, timeZone: string): QueryValue {
+  return wanted.name === 'numeric' ? text : engineParameter(formOf(wanted), text, timeZone)
+}
+
+function formOf(type: SqlType): { readonly name: TypeName; readonly isArray: boolean } {
+  return { name: readerOf(itemOf(type).name), isArray: isArray(type) }
 }
 
 function readerOf(name: string): TypeName {
@@ -139,12 +170,14 @@ export function flatItems(text: string): Array<string | null> {
   return flatValue(arrayTexts(text)) as Array<string | null>
 }
 
-function canonicalText(text: string, { name, declared = '' }: SqlType, context: Context): string {
+function canonicalText(text: string, { name }: SqlType): string {
   if (name === 'numeric') return plainNumeric(text)
-  if (name === 'jsonb') return jsonbText(text)
+  return name === 'jsonb' ? jsonbText(text) : text
+}
+
+function checkForeign(text: string, { name, declared = '' }: SqlType, context: Context): void {
   const texts = name === '_foreign' ? flatItems(text) : [text]
   if (
-    name.endsWith('foreign') &&
     declared !== 'xml' &&
     !texts.every((each) => each === null || isPrintedAddress(declared, each))
   )
@@ -152,5 +185,4 @@ function canonicalText(text: string, { name, declared = '' }: SqlType, context: 
       `DuckDB keeps a value of the type ${declared} as the text that it gets`,
       'Write it as PostgreSQL prints it, or use text.',
     )
-  return text
 }

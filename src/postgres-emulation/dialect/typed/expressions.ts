@@ -282,7 +282,9 @@ function partOf({ arg, indirection }: Fields, scope: Scope): Value {
             DIALECT_HINT,
           )
         const { sql, constant } = convert(given, INT4, context)
-        return Number(constant) >= 1 ? sql : fill(`CASE WHEN $1 < 1 THEN ${least} ELSE $1 END`, sql)
+        return Number(constant?.text) >= 1
+          ? sql
+          : fill(`CASE WHEN $1 < 1 THEN ${least} ELSE $1 END`, sql)
       }
       const { lidx: first, uidx: last } = fields
       if (fields['is_slice'] !== true)
@@ -295,7 +297,7 @@ function partOf({ arg, indirection }: Fields, scope: Scope): Value {
 }
 
 function asKey(value: Value): Value {
-  return typeof value.constant === 'string' ? untypedText(value.constant) : value
+  return value.constant ? untypedText(value.constant.text) : value
 }
 
 /** Texts compare by their bytes, as in a PostgreSQL database with the collation C.UTF-8. */

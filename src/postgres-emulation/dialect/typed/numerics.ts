@@ -97,7 +97,7 @@ function tenTo(exponent: number): string {
 function exponentOf({ constant, sql }: Value): number | null {
   // The type of a result must not depend on the value of a parameter.
   if (hasParameter(sql)) return null
-  return /^1(0*)(?:\.0*)?$/.exec(constant ?? '')?.[1]?.length ?? null
+  return /^1(0*)(?:\.0*)?$/.exec(constant?.text ?? '')?.[1]?.length ?? null
 }
 
 export function floatSql(value: Value): string {
@@ -140,7 +140,8 @@ function approximateSum(a: Value, operator: '+' | '-', b: Value): Value {
 export function remainder(a: Value, b: Value): Value {
   const hasOtherText = a.type.hasOtherText === true || b.type.hasOtherText === true
   // A hash of 128 bits has one digit more than any DECIMAL.
-  const isHash = a.type.engine !== undefined && b.type.digits?.scale === 0 && Number(b.constant) > 0
+  const isHash =
+    a.type.engine !== undefined && b.type.digits?.scale === 0 && Number(b.constant?.text) > 0
   const type = isHash ? a.type : { ...widest([a.type, b.type]), hasOtherText }
   return castAs(`${sqlAs(a, type)} % ${sqlAs(b, type)}`, type)
 }
@@ -238,9 +239,9 @@ function roundApproximate(how: string, value: Value, places: number): Value {
 /** Returns a value that DuckDB's cast rounds to this many places as PostgreSQL would. */
 export function roundable(value: Value, places: number): Value {
   if (!isApproximate(value.type)) return value.exactTo?.(places + 1) ?? value
-  const isSpelled = /^-?[\d.]+$/.test(value.constant ?? '')
+  const isSpelled = /^-?[\d.]+$/.test(value.constant?.text ?? '')
   return isSpelled
-    ? { sql: `'${value.constant}'`, type: TEXT }
+    ? { sql: `'${value.constant?.text}'`, type: TEXT }
     : roundApproximate('round', value, places)
 }
 

@@ -7,10 +7,12 @@ import { replaceParameters } from '../../../sql/parameters.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import { SERVER_TYPES, typeNamed } from '../../catalog/server-types.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
+import { type Binding, type Rebind, rebinding, type TextReader, tryReading } from './rebinding.ts'
 import { hasParameter, NO_VALUE } from './sql-text.ts'
 import {
   BOOL,
   castAs,
+  type Constant,
   engineTypeOf,
   isArray,
   isOffered,
@@ -28,6 +30,13 @@ export interface ClientParameters {
   readonly typeIds: readonly number[]
 }
 
+interface Finished {
+  readonly sql: string
+  readonly values: readonly QueryValue[]
+  /** Null if the translation holds only for these values. */
+  readonly rebind: Rebind | null
+}
+
 const TYPE_NAMES = new Map(SERVER_TYPES.map(({ id, name }) => [id, name]))
 
 export class Parameters {
@@ -35,6 +44,9 @@ export class Parameters {
   readonly #inferred = new Map<number, SqlType>()
   readonly #places = new Map<string, number>()
   readonly #values: QueryValue[] = []
+  readonly #bindings: Binding[] = []
+  /** Whether the translation has seen more of a value than its kind and its type. */
+  #hasSeenValue = false
   #count = 0
 
   constructor(client: ClientParameters) {
@@ -60,16 +72,27 @@ export class Parameters {
     const value = values === null ? null : values[number - 1]
     if (value === undefined) throw new SessionError('42P02', `there is no parameter $${number}`)
     this.#count = Math.max(this.#count, number)
-    if (value === null || typeof value === 'string')
-      return { sql: 'NULL', type: UNKNOWN, constant: value, parameter: number }
+    if (value === null || typeof value === 'string') {
+      const constant = value === null ? null : this.#watched(value)
+      return { sql: 'NULL', type: UNKNOWN, constant, parameter: number }
+    }
     if (value instanceof TypedValue) {
       // DuckDB's type of the value does not tell jsonb[] from json[].
       const declared = this.typeOf(number)
       const type = declared?.name === '_jsonb' ? declared : typeOfColumn(value.type)
       const placed = this.place(number, type, value)
-      return typeof value.value === 'object' ? placed : { ...placed, constant: String(value.value) }
+      if (typeof value.value === 'object') return placed
+      return { ...placed, constant: this.#watched(String(value.value)) }
     }
     return this.place(number, typeof value === 'boolean' ? BOOL : { name: 'bytea' }, value)
+  }
+
+  #watched(text: string): Constant {
+    return new WatchedText(text, this.#handleSeen)
+  }
+
+  readonly #handleSeen = (): void => {
+    this.#hasSeenValue = true
   }
 
   /** The declared type of a parameter, or else that of its first use; null for a text or none. */
@@ -79,33 +102,60 @@ export class Parameters {
     return name !== 'text' && isOffered(itemOf({ name }).name) ? { name } : null
   }
 
+  /** Adds a parameter that the client has sent as a text. Returns null if it cannot be read so. */
+  placeText(number: number, reader: TextReader): Value | null {
+    const given = this.#client.values?.[number - 1]
+    const reading = typeof given === 'string' ? tryReading(reader, given) : null
+    if (reading === null) return null
+    const { text, type, value } = reading
+    return { ...this.place(number, type, value, { reader, type }), constant: this.#watched(text) }
+  }
+
   /** Adds a value for the client's parameter. Equal uses share a place, which GROUP BY needs. */
-  place(number: number, type: SqlType, value: QueryValue, use = ''): Value {
+  place(number: number, type: SqlType, value: QueryValue, read?: Binding['read']): Value {
     if (!this.#inferred.has(number)) this.#inferred.set(number, type)
     if (value === null) return castAs(NO_VALUE, type)
-    const key = `${number} ${type.name} ${engineTypeOf(type)} ${use}`
+    const key = `${number} ${type.name} ${engineTypeOf(type)}`
     const place = this.#places.get(key) ?? this.#values.push(value)
     this.#places.set(key, place)
+    this.#bindings.push({ number, place, ...(read && { read }) })
     return castAs(`$${place}`, type)
   }
 
   /** Writes the values into a text, for the clauses in which DuckDB takes no parameters. */
   inlined(text: string): string {
     if (!hasParameter(text)) return text
+    this.#handleSeen()
     return replaceParameters(text, 'duckdb', (place) => literalOf(this.#values[Number(place) - 1]))
   }
 
   /** Numbers the places that the final text uses, and returns their values. */
-  finish(text: string): { readonly sql: string; readonly values: readonly QueryValue[] } {
-    const values: QueryValue[] = []
-    if (this.#values.length === 0) return { sql: text, values }
-    const numbers = new Map<string, number>()
-    const sql = replaceParameters(text, 'duckdb', (place) => {
-      const number = numbers.get(place) ?? values.push(this.#values[Number(place) - 1] ?? null)
-      numbers.set(place, number)
-      return `$${number}`
-    })
-    return { sql, values }
+  finish(text: string): Finished {
+    const numbers = new Map<number, number>()
+    const renumber = (place: string): string => {
+      if (!numbers.has(Number(place))) numbers.set(Number(place), numbers.size + 1)
+      return `$${numbers.get(Number(place))}`
+    }
+    const sql = this.#values.length === 0 ? text : replaceParameters(text, 'duckdb', renumber)
+    const places = [...numbers.keys()]
+    const values = places.map((place) => this.#values[place - 1] ?? null)
+    const first = this.#hasSeenValue ? null : this.#client.values
+    return { sql, values, rebind: first === null ? null : rebinding(first, this.#bindings, places) }
+  }
+}
+
+class WatchedText implements Constant {
+  readonly #text: string
+  readonly #onSeen: () => void
+
+  constructor(text: string, onSeen: () => void) {
+    this.#text = text
+    this.#onSeen = onSeen
+  }
+
+  get text(): string {
+    this.#onSeen()
+    return this.#text
   }
 }
 

@@ -25,6 +25,7 @@ import { fitsUnbounded } from './numerics.ts'
 import { OPERATOR_FUNCTIONS } from './operator-functions.ts'
 import { ROUTINES } from './overloads.ts'
 import { type ClientParameters, Parameters } from './parameters.ts'
+import type { Rebind } from './rebinding.ts'
 import { nameSql } from './sql-text.ts'
 import { CHANGE_KINDS } from './statements/changes.ts'
 import { relationName, renamed, UnknownColumns } from './statements/from.ts'
@@ -39,6 +40,8 @@ export interface Translation {
   /** Null if DuckDB gets the statement as its own. */
   readonly sql: string | null
   readonly values: readonly QueryValue[]
+  /** Present if the translation holds for other values, too. */
+  readonly rebind?: Rebind | null | undefined
   /** The types of the client's parameters. */
   readonly typeIds: readonly number[]
   readonly warnings: readonly Difference[]
@@ -134,7 +137,8 @@ export function translateStatement(
     // Some operations are offered for a float, but not for a quotient. So try again with floats.
     const relation: Environment['relation'] = (name) => withFloats(environment.relation(name))
     const translation = translateTyped(statement, { ...environment, relation }, client)
-    return { ...translation, warnings: [...translation.warnings, QUOTIENT_AS_FLOAT] }
+    // A value may have caused the first refusal.
+    return { ...translation, rebind: null, warnings: [...translation.warnings, QUOTIENT_AS_FLOAT] }
   }
 }
 
@@ -157,7 +161,7 @@ function translateTyped(
   const isView = unwrap(statement)[0] === 'ViewStmt'
   const [scope, differences] = beginTranslation(environment, client, isView)
   const { parameters, mayDiffer, quotients } = scope.context
-  let written: Pick<Translation, 'values' | keyof WrittenStatement> = {
+  let written: Pick<Translation, 'values' | 'rebind' | keyof WrittenStatement> = {
     sql: null,
     values: client.values ?? [],
   }

@@ -11,9 +11,8 @@ const DAY_US = 86_400_000_000n
 /** Hides a constant operand from the optimizer, if an earlier one is as long in other units. */
 export function apartFromTwins(value: Value, result: SqlType, context: Context): Value {
   const { sql, type, constant } = value
-  if (type.name !== 'interval' || typeof constant !== 'string' || context.isOfTable === true)
-    return value
-  const { months, days, micros } = readInterval(constant.trim())
+  if (type.name !== 'interval' || !constant || context.isOfTable === true) return value
+  const { months, days, micros } = readInterval(constant.text.trim())
   const hasEvenDays =
     result.name === 'timestamp' ||
     (result.name === 'timestamptz' && context.timeZone === 'UTC' && !context.isStored)

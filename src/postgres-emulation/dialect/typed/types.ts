@@ -33,12 +33,17 @@ export interface Digits {
   readonly scale: number
 }
 
+/** Reading the text of a parameter is recorded, because the translation then depends on it. */
+export interface Constant {
+  readonly text: string
+}
+
 /** An expression in DuckDB's SQL. It needs no parentheses to stand as an operand. */
 export interface Value {
   readonly sql: string
   readonly type: SqlType
-  /** The text of a constant or of a bound parameter; null for NULL. */
-  readonly constant?: string | null | undefined
+  /** Set for a constant or a bound parameter; null for NULL. */
+  readonly constant?: Constant | null | undefined
   /** The number of the client's parameter, while its type is `unknown`. */
   readonly parameter?: number | undefined
   /** The fields of a row, or the items of `ARRAY[…]`. */
@@ -145,6 +150,11 @@ export function engineTypeOf(type: SqlType): string {
 }
 
 /** Gives an expression a type by DuckDB's own cast. */
+/** Returns the text of a constant or of a bound parameter; null for NULL. */
+export function spellingOf({ constant }: Pick<Value, 'constant'>): string | null | undefined {
+  return constant && constant.text
+}
+
 export function castAs(sql: string, type: SqlType): Value {
   return { sql: `CAST(${sql} AS ${engineTypeOf(type)})`, type }
 }

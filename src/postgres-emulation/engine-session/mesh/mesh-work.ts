@@ -1,5 +1,4 @@
 /** Does the work of a session: runs its queries in the mesh, and holds their results. */
-import { anySignal } from '../../../base/any-signal.ts'
 import { background } from '../../../base/background.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { decodeDescription, toDescription } from '../../../query-protocol/description.ts'
@@ -181,9 +180,10 @@ export class MeshWork {
   /** Cancels all queries, and rolls back an open transaction. */
   close(): void {
     this.#closed.abort()
+    this.#running.abort()
     // A commit cannot be cancelled, and the next holder of the locks must see it.
     background(this.#ending.then(() => this.#locks.close()))
-    this.#cursors.stop()
+    background(this.#cursors.closeAll())
   }
 
   async #lock({ lock, mayWait }: WorkOf<'lock'>): Promise<boolean> {
@@ -489,12 +489,12 @@ export class MeshWork {
 
   /** Returns the signal that cancels the statement that starts now. */
   #nextSignal(): AbortSignal {
-    this.#running = new AbortController()
+    if (!this.#closed.signal.aborted) this.#running = new AbortController()
     return this.#signal
   }
 
   get #signal(): AbortSignal {
-    return anySignal([this.#closed.signal, this.#running.signal])
+    return this.#running.signal
   }
 
   /** Runs a statement that COPY has written for DuckDB. */

@@ -1,4 +1,5 @@
 /** The results that a session's client has not read to their end. */
+import { background } from '../../../base/background.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import type { Fetched } from '../machine/work.ts'
@@ -21,7 +22,9 @@ export const NO_ROWS: Cursor = {
 export class OpenCursors {
   readonly #clock: Clock
   readonly #cursors = new Map<number, Cursor>()
+  /** It outlasts short results, each of which would otherwise need a timer. */
   #timer: Timer | null = null
+  #isClosed = false
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -29,7 +32,8 @@ export class OpenCursors {
 
   add(id: number, cursor: Cursor): void {
     this.#cursors.set(id, cursor)
-    if (this.#timer === null && cursor.keepAlive !== undefined) this.#keepAlive()
+    if (this.#isClosed) background(this.closeAll())
+    else if (this.#timer === null && cursor.keepAlive !== undefined) this.#keepAlive()
   }
 
   /** @throws SessionError */
@@ -37,34 +41,32 @@ export class OpenCursors {
     const cursor = this.#cursors.get(id)
     if (cursor === undefined) throw new SessionError('34000', 'the result was closed')
     const fetched = await cursor.fetch(rowsMax, formats)
-    if (fetched.isAtEnd && fetched.rows < rowsMax) this.#drop(id)
+    if (fetched.isAtEnd && fetched.rows < rowsMax) this.#cursors.delete(id)
     return fetched
   }
 
   async close(id: number): Promise<void> {
     await this.#cursors.get(id)?.close()
-    this.#drop(id)
+    this.#cursors.delete(id)
   }
 
   async holdAll(): Promise<void> {
     for (const cursor of this.#cursors.values()) await cursor.hold?.()
   }
 
-  stop(): void {
+  /** Errors do not matter here, because the client has gone. */
+  async closeAll(): Promise<void> {
+    this.#isClosed = true
     this.#timer?.cancel()
-    this.#timer = null
-  }
-
-  #drop(id: number): void {
-    this.#cursors.delete(id)
-    if (this.#cursors.size === 0) this.stop()
+    await Promise.allSettled([...this.#cursors.keys()].map((id) => this.close(id)))
   }
 
   /** Keeps results open while their client pauses. */
   #keepAlive(): void {
     this.#timer = this.#clock.setTimer(KEEP_ALIVE_MS, () => {
       for (const cursor of this.#cursors.values()) cursor.keepAlive?.()
-      this.#keepAlive()
+      if (this.#cursors.size > 0) this.#keepAlive()
+      else this.#timer = null
     })
   }
 }

@@ -1,4 +1,5 @@
 /** Splits the text of a query into statements. */
+import { LruMap } from '../../../base/core/lru-map.ts'
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 import { splitAtSemicolons } from '../../../sql/statements.ts'
 import { type LockCall, readLockCalls, splitSettings } from '../locks/lock-statement.ts'
@@ -18,8 +19,18 @@ export interface Statement {
   readonly settingSql?: string
 }
 
+const KEPT_CHARACTERS_MAX = 8_192
+const kept = new LruMap<readonly Statement[]>(1_024, 1 << 20)
+
 /** Returns no statement for a text that is empty. @throws SessionError for a malformed command */
-export function readStatements(text: string): Statement[] {
+export function readStatements(text: string): readonly Statement[] {
+  if (text.length > KEPT_CHARACTERS_MAX) return readAnew(text)
+  let statements = kept.get(text)
+  if (statements === undefined) kept.set(text, (statements = readAnew(text)))
+  return statements
+}
+
+function readAnew(text: string): Statement[] {
   const statements: Statement[] = []
   let offset = 0
   for (const sql of splitAtSemicolons(text, 'duckdb')) {

@@ -19,11 +19,12 @@ const GRACE_MS_MAX = 20
 const FIRST_GRACE_RATIO = 0.5
 
 export class Turn {
-  readonly #beganMs: number
+  #beganMs = 0
   #transactions = 0
 
-  constructor(nowMs: number) {
+  begin(nowMs: number): void {
     this.#beganMs = nowMs
+    this.#transactions = 0
   }
 
   /** A transaction has ended. Returns until when the connection waits for the next. */

@@ -2,7 +2,7 @@
 import { expectSortable } from '../casts.ts'
 import { digitsOf, floatSql } from '../numerics.ts'
 import { isVolatile } from '../sql-text.ts'
-import { castAs, decimal, DECIMAL_DIGITS_MAX, NUMERIC, type Value } from '../types.ts'
+import { castAs, decimal, DECIMAL_DIGITS_MAX, NUMERIC, spellingOf, type Value } from '../types.ts'
 import { type Call, type Rules, SAME } from './rule.ts'
 
 function plain({ name, args, aggregate }: Call): string {
@@ -67,7 +67,7 @@ export const AGGREGATE_RULES: Rules = {
   'percentile_cont (float8,float8)': SAME,
   // The two round the position otherwise, unless the fraction is exact as a float.
   'percentile_disc (float8,anyelement)': (call) =>
-    Number.isInteger(Number(call.args[0].constant) * 1024) ? plain(call) : null,
+    Number.isInteger(Number(spellingOf(call.args[0])) * 1024) ? plain(call) : null,
   'row_number rank dense_rank percent_rank cume_dist ()': SAME,
   'ntile lag lead first_value last_value nth_value': SAME,
 }

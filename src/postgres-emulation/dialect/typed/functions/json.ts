@@ -59,7 +59,7 @@ function pointerOf(keys: readonly string[]): string {
 
 function field(call: Call): Value {
   const [json, key] = call.args
-  const { constant } = key
+  const constant = key.constant?.text
   if (typeof constant === 'string' && /^(?:\$[.[]|\/)/.test(constant)) {
     call.context[constant.startsWith('$') ? 'warns' : 'differs'](
       'DuckDB reads a key that begins with $ or / as a path',
@@ -176,9 +176,9 @@ function buildObject(writer: JsonWriter, { args }: Call): string {
   const pairs = args.flatMap((value, at) =>
     at % 2 === 0 ? [] : [[args[at - 1] as Value, value] as const],
   )
-  if (pairs.every(([{ type, constant }]) => type.name === 'text' && typeof constant === 'string'))
+  if (pairs.every(([{ type, constant }]) => type.name === 'text' && Boolean(constant)))
     return writer.object(
-      pairs.map(([key, value]) => [String(key.constant), value]),
+      pairs.map(([key, value]) => [String(key.constant?.text), value]),
       ', ',
       ' : ',
     )

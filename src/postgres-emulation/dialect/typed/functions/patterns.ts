@@ -3,7 +3,7 @@ import { sqlString } from '../../../../sql/quoting.ts'
 import { DIALECT_HINT } from '../../two-meanings.ts'
 import type { Context } from '../context.ts'
 import { fill, refusalSql } from '../sql-text.ts'
-import { TEXT, type Value } from '../types.ts'
+import { spellingOf, TEXT, type Value } from '../types.ts'
 import { mayMatchNothing, type Regex, regexOf, regexOfSimilar } from './regex.ts'
 import { type Call, constantIn, type Rules } from './rule.ts'
 import { ASCII_LOWER } from './texts.ts'
@@ -18,7 +18,7 @@ export function likeSql(
 ): string {
   if (hasAsciiCase && operator.endsWith('*')) {
     const lower = (value: Value): Value => ({ ...value, sql: fill(ASCII_LOWER, value.sql) })
-    if (escape === undefined || /^[^a-z]?$/i.test(escape.constant ?? 'a'))
+    if (escape === undefined || /^[^a-z]?$/i.test(escape.constant?.text ?? 'a'))
       return likeSql(operator.slice(0, -1), false, lower(text), lower(pattern), escape)
     // The escape may be a letter, whose case counts. No text of PostgreSQL has a NUL.
     const template = String.raw`CASE WHEN $2 = '\' THEN $1 WHEN $2 = '' THEN replace($1, '\', '\\') ELSE
@@ -30,13 +30,13 @@ export function likeSql(
   }
   const keyword = `${operator.startsWith('!') ? 'NOT ' : ''}${operator.endsWith('*') ? 'I' : ''}LIKE`
   // DuckDB is faster without ESCAPE.
-  const isPlain = escape === undefined && pattern.constant?.includes('\\') === false
+  const isPlain = escape === undefined && pattern.constant?.text.includes('\\') === false
   return `(${text.sql} ${keyword} ${pattern.sql}${isPlain ? '' : ` ESCAPE ${escape?.sql ?? "'\\'"}`})`
 }
 
 function like({ name, args: [text, pattern], context, hasAsciiCase }: Call): string {
   // Frameworks escape only these three characters. Any other backslash may be meant as itself.
-  if (pattern.constant?.replaceAll(/\\[\\%_]/g, '').includes('\\') === true)
+  if (pattern.constant?.text.replaceAll(/\\[\\%_]/g, '').includes('\\') === true)
     context.warns(
       'a backslash in LIKE escapes the next character, as in PostgreSQL; DuckDB matches it',
       DIALECT_HINT,
@@ -45,12 +45,12 @@ function like({ name, args: [text, pattern], context, hasAsciiCase }: Call): str
 }
 
 function checkBoundaries({ constant }: Value, context: Context): void {
-  if (/\\b/i.test(constant?.replaceAll('\\\\', '') ?? ''))
+  if (/\\b/i.test(constant?.text.replaceAll('\\\\', '') ?? ''))
     context.differs('DuckDB reads \\b as the edge of a word, and PostgreSQL as a backspace')
 }
 
 function matches({ name, args: [text, pattern], context, hasAsciiCase }: Call): string {
-  const [ignoresCase, { constant }] = [name.endsWith('*'), pattern]
+  const [ignoresCase, constant] = [name.endsWith('*'), spellingOf(pattern)]
   const regex = typeof constant === 'string' ? regexOf(constant, ignoresCase, hasAsciiCase) : null
   checkBoundaries(pattern, context)
   if (constant !== null && regex === null)
@@ -89,11 +89,14 @@ function replace(call: Call): string | null {
   const search = searchOf(call, 3)
   if (search === null) return null
   const refusal = refusalSql('a computed replacement with a backslash')
-  const escaped = replacement.constant?.replaceAll(/\\([1-9&\\]?)/g, (written, next: string) => {
-    if (next === '&') return '\\0'
-    if (next === '') return '\\\\'
-    return Number(next) > search.groups ? '' : written
-  })
+  const escaped = replacement.constant?.text.replaceAll(
+    /\\([1-9&\\]?)/g,
+    (written, next: string) => {
+      if (next === '&') return '\\0'
+      if (next === '') return '\\\\'
+      return Number(next) > search.groups ? '' : written
+    },
+  )
   const groups = '123456789'.slice(0, search.groups)
   const rewrite =
     escaped === undefined
@@ -111,8 +114,8 @@ export const PATTERN_RULES: Rules = {
   '~ !~ ~* !~* (text,text)': matches,
   'similar_to_escape (text)': (call) => {
     const pattern = constantIn(call, call.args[0])
-    const constant = pattern === null ? null : regexOfSimilar(pattern)
-    return constant === null ? null : { sql: sqlString(constant), type: TEXT, constant }
+    const text = pattern === null ? null : regexOfSimilar(pattern)
+    return text === null ? null : { sql: sqlString(text), type: TEXT, constant: { text } }
   },
   'regexp_replace (text,text,text(,text)?)': replace,
   'substring (text,text)': (call) => {

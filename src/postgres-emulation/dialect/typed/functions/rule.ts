@@ -35,5 +35,5 @@ export type Rules = Readonly<Record<string, Rule>>
  * NULL. While a statement is only described, a parameter counts as `sample`.
  */
 export function constantIn({ context }: Call, { constant }: Value, sample = ''): string | null {
-  return constant === null && !context.parameters.areBound ? sample : (constant ?? null)
+  return constant === null && !context.parameters.areBound ? sample : (constant?.text ?? null)
 }

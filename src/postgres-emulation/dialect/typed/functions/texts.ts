@@ -15,7 +15,7 @@ function substring({ args, context }: Call): string {
       'a negative start lies before the text, as in PostgreSQL; DuckDB counts from the end',
       DIALECT_HINT,
     )
-  if (Number(args[1].constant) >= 1) return `substr(${listSql(args)})`
+  if (Number(args[1].constant?.text) >= 1) return `substr(${listSql(args)})`
   const start = 'CASE WHEN $2 < 1 THEN 1 ELSE $2 END'
   const length = `CASE WHEN $2 >= 1 THEN $3 WHEN CAST($2 AS BIGINT) + $3 < 1 THEN 0 ELSE $2 + $3 - 1 END`
   const template = args.length > 2 ? `substr($1, ${start}, ${length})` : `substr($1, ${start})`

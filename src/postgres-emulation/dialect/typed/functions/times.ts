@@ -91,8 +91,8 @@ function zoneOf({ context }: Call, { sql, constant }: Value): string {
       `CASE WHEN NOT regexp_full_match($1, '${ZONE_NAME}') THEN ${refusal} ELSE $1 END`,
       sql,
     )
-  if (constant !== null && !new RegExp(`^(?:${ZONE_NAME})$`).test(constant))
-    context[FIXED_ZONE.test(constant) ? 'mayDiffer' : 'differs'](
+  if (constant !== null && !new RegExp(`^(?:${ZONE_NAME})$`).test(constant.text))
+    context[FIXED_ZONE.test(constant.text) ? 'mayDiffer' : 'differs'](
       'DuckDB reads a time zone that is an abbreviation or an offset in its own way',
       "Use a name such as 'Europe/Berlin'.",
     )
@@ -136,7 +136,7 @@ function addInZone(call: Call): string {
     onCalendar('$1', "date_trunc('month', $2)"),
     "to_days(date_part('day', $2))",
   )
-  const isOneStep = /^-?\d+ *(?:hour|minute|second)s?$/.test(span.constant ?? '')
+  const isOneStep = /^-?\d+ *(?:hour|minute|second)s?$/.test(span.constant?.text ?? '')
   return fill(
     isOneStep ? `($1 ${name} $2)` : `(${days} ${name} ($2 - date_trunc('day', $2)))`,
     time.sql,

@@ -16,7 +16,7 @@ import {
 import { conditionOf } from '../expressions.ts'
 import { isVolatile, nameSql, refusalSql } from '../sql-text.ts'
 import { fieldsOf, sqlOf, withColumns } from '../subqueries.ts'
-import type { Field } from '../types.ts'
+import { type Field, spellingOf } from '../types.ts'
 import {
   type From,
   fromOf,
@@ -95,7 +95,7 @@ function bareSql(node: unknown, column: Field, scope: Scope): string {
   if (unwrap(node)[0] !== 'A_Const') return assignedSql(node, column, scope)
   const value = valueOf(node, scope)
   const { sql } = assign(value, column.type, scope.context)
-  const { constant } = value
+  const constant = spellingOf(value)
   if (constant === null) return 'NULL'
   if (/^(?:int\d|numeric|float)/.test(column.type.name) && /^-?[\d.]+$/.test(constant ?? ''))
     return `'${constant}'`

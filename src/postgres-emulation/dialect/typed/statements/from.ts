@@ -22,7 +22,7 @@ import { holdsIntervals } from '../outer-intervals.ts'
 import { listSql, nameSql } from '../sql-text.ts'
 import { settled, sqlOf } from '../subqueries.ts'
 import { schemaName } from '../type-names.ts'
-import { BOOL, castAs, type Field, INT8, TEXT, type Value } from '../types.ts'
+import { BOOL, castAs, type Field, INT8, spellingOf, TEXT, type Value } from '../types.ts'
 
 export interface From extends Pick<Scope, 'sources' | 'columns'> {
   readonly sql: string
@@ -151,7 +151,7 @@ function aliased(sql: string, given: Relation['columns'], fields: Fields, implie
 function sampleOf(fields: Fields, scope: Scope): From {
   expectOnly(fields, 'relation method args repeatable')
   const [table, method] = [plainItemOf(fields['relation'], scope), lastName(fields['method'])]
-  const number = (node: unknown): number => Number(valueOf(node, scope).constant)
+  const number = (node: unknown): number => Number(spellingOf(valueOf(node, scope)))
   if (method !== 'bernoulli' && method !== 'system') throw new NotPostgres(method)
   const seed = 'repeatable' in fields ? ` REPEATABLE (${number(fields['repeatable'])})` : ''
   const share = `${number(listOf(fields['args'])[0])} PERCENT`

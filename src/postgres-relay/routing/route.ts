@@ -1,0 +1,30 @@
+import type { Database } from '../../databases/database.ts'
+import type { Access } from '../../engines/engine.ts'
+import type { ServerLink } from '../../engines/postgres/links/server-link.ts'
+import type { Verdict } from '../../queries/placement/database-review.ts'
+import type { RouteReport } from '../../query-protocol/wire/types.ts'
+import type { RouteHints } from '../../sql/hints.ts'
+
+/** A placement, and what it was based on. */
+export interface Placed {
+  readonly peerId: string
+  readonly report: RouteReport
+  readonly access: Access
+  readonly hints: Partial<RouteHints>
+  readonly readsNoData: boolean
+  readonly owner: Database
+  readonly cluster: Database['cluster']
+  readonly wasSplit: boolean
+  readonly wasPrimary: boolean
+  readonly takenMs: number
+  /** Whether another copy could take the route's reads. */
+  readonly isMovable: boolean
+  /** The last epoch of the database in which the route was found to hold. */
+  epoch: number | null
+  verdict: Verdict
+}
+
+export interface Route extends Placed {
+  /** The session's first link on it. */
+  readonly link: ServerLink
+}
