@@ -221,8 +221,9 @@ function hasManyClients({ flags }: Load): boolean {
   return flags.endsWith(' 400')
 }
 
+/** Returns the peak, because the present size depends on when garbage was last collected. */
 function megabytesOf(pid: number): number {
-  return Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
+  return Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
 }
 
 async function connect(

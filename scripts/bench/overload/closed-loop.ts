@@ -4,11 +4,11 @@ import { drawTable } from '../../../src/cli/output/table.ts'
 import { plainOutput } from '../../lab/figures.ts'
 import { type Tally, tally } from './tally.ts'
 import { LIMIT_FOUND_MS } from './systems.ts'
-import type { Load } from './workloads.ts'
+import { type Load, WITHOUT_NODES } from './workloads.ts'
 
 export interface LoopOptions {
   readonly rounds: number
-  /** Each load runs this long before the first round, so that nodes compile their code. */
+  /** Before the first round, each load runs this long at a time until it is warm. */
   readonly warmUpSeconds: number
   /** The start of each run does not count: connections open, and nodes notice the load. */
   readonly leadSeconds: number
@@ -16,6 +16,8 @@ export interface LoopOptions {
 }
 
 export const FULL_LOOP: LoopOptions = { rounds: 3, warmUpSeconds: 4, leadSeconds: 3, seconds: 6 }
+
+const WARM_UP_RUNS_MAX = 15
 
 interface Run extends Tally {
   readonly perSecond: number
@@ -74,9 +76,11 @@ function peaksOf(measured: ReadonlyMap<Load, readonly Run[]>): Peak[] {
 }
 
 /** Gives each host a whole core, since compiling within the quota would last into the rounds. */
-async function warmUp({ run, hosts }: Load, seconds: number): Promise<void> {
+async function warmUp({ run, hosts, setup, warmUps }: Load, seconds: number): Promise<void> {
   for (const host of hosts) host.limit(1)
-  await run(seconds)
+  let left = WITHOUT_NODES.includes(setup) ? 1 : warmUps
+  for (let runs = 0; left > 0 && runs < WARM_UP_RUNS_MAX; runs++)
+    left -= (await run(seconds)).length
   for (const host of hosts) host.limit()
 }
 

@@ -18,19 +18,19 @@ import {
   type Setup,
   startPageLoads,
   startScanLoads,
+  WITHOUT_NODES,
   type Workload,
   WORKLOADS,
 } from './workloads.ts'
 
 const USUAL_SETUPS = 'pgpool,direct-alone,mesh,mesh-primary'
-const WITHOUT_NODES: readonly Setup[] = ['server', 'pgbouncer', 'pgpool']
 const usage = `npm run bench -- overload [flags]
 
-Measures the highest rate in a closed loop, for half a minute a setup. One server always runs too.
+Measures the highest rate in a closed loop, for about a minute a setup. One server always runs too.
 By default it runs pages through ${USUAL_SETUPS}.
 Needs root, control groups, PostgreSQL, PgBouncer and Pgpool-II.
 
-  --full             all workloads and setups below, for about 14 minutes
+  --full             all workloads and setups below, for about 25 minutes
   --workloads NAMES  some of the workloads, with all their setups
   --only NAMES       some of the setups
   --rounds N         how often each setup runs (${FULL_LOOP.rounds})

@@ -33,9 +33,14 @@ export interface Load {
   /** Whether its nodes run the last release. */
   readonly isRelease?: boolean | undefined
   readonly hosts: readonly Host[]
+  /** The requests after which its nodes have compiled their code. */
+  readonly warmUps: number
   /** Runs a closed loop. */
   readonly run: (seconds: number) => Promise<Answer[]>
 }
+
+export const WITHOUT_NODES: readonly Setup[] = ['server', 'pgbouncer', 'pgpool']
+const WARM_UPS = { pages: 6_000, laterPages: 1_000, scans: 4_000 }
 
 export function isPages(workload: Workload): workload is PageWorkload {
   return workload === 'pages' || workload === 'begin' || workload === 'foreign'
@@ -47,7 +52,8 @@ export async function startPageLoads(
   checkout: string,
 ): Promise<Load[]> {
   const running = await startPageSetups(setups, checkout)
-  return workloads.flatMap((workload) => {
+  return workloads.flatMap((workload, at) => {
+    const warmUps = at === 0 ? WARM_UPS.pages : WARM_UPS.laterPages
     const own: readonly Setup[] = WORKLOADS[workload].setups
     return running
       .filter(({ setup }) => own.includes(setup))
@@ -56,7 +62,7 @@ export async function startPageLoads(
           loopPages(urls, workload === 'begin', seconds)
         const disturbed: typeof loop = (seconds) =>
           withForeignLoad(setup.hosts[1] as Host, () => loop(seconds))
-        return { ...setup, workload, run: workload === 'foreign' ? disturbed : loop }
+        return { ...setup, workload, warmUps, run: workload === 'foreign' ? disturbed : loop }
       })
   })
 }
@@ -72,7 +78,8 @@ export async function startScanLoads(
     const hosts = createHosts(count)
     const application = new Application(await start(hosts, defer, checkout), written)
     defer(() => application.close())
-    loads.push({ workload, setup, title, hosts, run: (seconds) => application.loop(seconds) })
+    const run = (seconds: number): Promise<Answer[]> => application.loop(seconds)
+    loads.push({ workload, setup, title, hosts, warmUps: WARM_UPS.scans, run })
   }
   return loads
 }

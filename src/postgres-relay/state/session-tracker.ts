@@ -339,7 +339,8 @@ export class SessionTracker {
   #askVersion({ code, isDirect }: LinkState): Question | null {
     const read = code.versionAfter(this.#endedStep)
     const isCurrent = read !== null && this.#code.hasVersion(read)
-    if (!isCurrent && isDirect && !this.#hasSharedReading) this.reading = code.read()
+    if (!isCurrent && isDirect && !this.#hasSharedReading)
+      this.reading = code.readAfter(this.#endedStep)
     this.#hasSharedReading = true
     const asksVersion = !isCurrent && this.reading === null
     const asksLastval = this.#hasWritten && !this.#hasAskedLastval && this.#has(Effect.usesSequence)
@@ -348,7 +349,7 @@ export class SessionTracker {
       return null
     }
     this.#hasAskedLastval ||= asksLastval
-    const [{ map }, step] = [this.#code, code.nextStep()]
+    const [{ map }, step] = [this.#code, asksVersion ? code.handleAsked() : 0]
     return {
       sql: asksLastval ? lastvalQuery(asksVersion) : VERSION_QUERY,
       finish: (value) => {

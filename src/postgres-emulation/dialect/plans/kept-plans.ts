@@ -3,7 +3,7 @@
  * all that it was made from is the same: the known tables, the session's user, and the settings and
  * kinds of values that it has read. The engine checks the tables by the plan's marks.
  *
- * A property test compares this with planning anew (test/integration/…/kept-plans.test.ts).
+ * A property test compares this with planning anew (kept-plans.long.test.ts).
  */
 import type { LruMap } from '../../../base/core/lru-map.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'

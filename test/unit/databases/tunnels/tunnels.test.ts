@@ -231,14 +231,14 @@ describe('a session with the PostgreSQL server of a peer', () => {
     expect([server.discards, server.state.settings]).toEqual([1, ''])
   })
 
-  it('keeps its connection between transactions until others want it, or for a second', async () => {
+  it('keeps its connection between transactions until others want it, or for 10 s', async () => {
     const { take, clock, served } = open()
     const one = await take()
     one.link.park()
-    clock.advance(900)
+    clock.advance(9_900)
     expect(one.link.unpark()).toBe(true)
     one.link.park()
-    clock.advance(1_100)
+    clock.advance(10_100)
     expect([one.link.unpark(), one.receiver.losses]).toEqual([false, ['taken']])
     const two = await take()
     void served.drain(1_000)
@@ -250,6 +250,16 @@ describe('a session with the PostgreSQL server of a peer', () => {
     await settle()
     expect([served.borrowed, two.server.calls]).toEqual([0, ['clean']])
     await expect(take()).rejects.toMatchObject({ code: 'ERR_DRAINING' })
+  })
+
+  it('keeps it for a second only, while the peer is short of connections', async () => {
+    const { take, clock } = open()
+    const [one, two] = [await take(), await take()]
+    one.server.receiver.handleWanted?.()
+    await settle()
+    two.link.park()
+    clock.advance(1_100)
+    expect(two.receiver.losses).toEqual(['taken'])
   })
 
   it('gives an unused connection back without waiting for a timer, if the peer asks', async () => {
@@ -273,6 +283,7 @@ describe('a session with the PostgreSQL server of a peer', () => {
       return await borrow(...args)
     }
     const second = take()
+    one.server.receiver.handleWanted?.()
     await settle()
     one.link.park()
     clock.advance(GRACE_MS)
@@ -425,7 +436,7 @@ describe('a bug', () => {
     const other = await take()
     const failing = await take(Object.assign(new HeldReceiver(), { handleUnexpected }))
     cause(failing)
-    clock.advance(1_100)
+    clock.advance(10_100)
     await settle()
     expect(takeUnexpected()).toEqual([bug])
     expect([endings.length, failing.server.calls, served.borrowed]).toEqual([1, ['broken'], 1])

@@ -20,6 +20,7 @@ it.each([
   const types = new ColumnTypes({
     shared: new LruMap(8),
     sharedNames: new LruMap(8),
+    changes: { count: 0 },
     database: 'shop',
     clock,
     hasOlderCopies: () => isOlder,
