@@ -44,6 +44,7 @@ const ROUND_MS = 400
 /** The first reads pay for starting the parser and compiling the node's code. */
 const WARM_UP_MS = 3_000
 const READS = 20
+const COOKIE_VISITS = 15
 const REGIONS_MS = 70
 const WRITE_EVERY_MS = 100
 const ZONES: Limits = { target: 1.2, baseline: 1.22 }
@@ -62,6 +63,7 @@ const LAYOUTS: Readonly<Record<string, (name: string) => Promise<void>>> = {
   regions: (name) => onPostgres(name, { roundTripMs: REGIONS_MS, settings: '', limits: REGIONS }),
   recipe: (name) => onPostgres(name, RECIPE),
   beside: (name) => onPostgres(name, { ...RECIPE, hasTwoNodes: true }),
+  cookie: withCookie,
   follower: onDuckDb,
 }
 const usage = `npm run bench -- distance [flags]
@@ -71,6 +73,7 @@ Measures a page of ${READS} reads with a far primary and a near copy. Needs a qu
   --only LAYOUT,…    zones, regions: a node lists a PostgreSQL primary and its replica
                      recipe: regions with ${RECIPE.settings.slice(1)}
                      beside: the recipe with a node beside each server
+                     cookie: a user alternates between a node in each region
                      follower: a DuckDB primary and its follower
   --checkout FOLDER  run the nodes of another built checkout, with default settings only
   --check            exit with 1 on a loss to a published ratio, or if a read is stale`
@@ -208,6 +211,46 @@ async function onPostgres(name: string, layout: PostgresLayout): Promise<void> {
     layout.hasTwoNodes ? WRITE : LISTED_WRITE,
     update,
   )
+}
+
+/** Each write goes through one node, and its position at once to a page at the other. */
+async function withCookie(name: string): Promise<void> {
+  if (flags.checkout !== undefined) return
+  const servers = await FarServers.create(REGIONS_MS, SCHEMA)
+  closers.push(() => servers.remove())
+  const direct = await clientAt(servers.farPort)
+  const far = await clientAt((await servers.startNode(RECIPE.settings)).port)
+  const near = await clientAt((await servers.startNodeAtPrimary(RECIPE.settings)).port)
+  const visitMs = async (
+    writer: pg.Client,
+    reader: pg.Client,
+    begins: boolean,
+  ): Promise<number> => {
+    const written = await write(writer)
+    const { rows } = await writer.query<Record<string, string>>('SHOW reedbase.position')
+    const startedMs = performance.now()
+    await reader.query("SELECT set_config('reedbase.after', $1, false)", [
+      rows[0]?.['reedbase.position'],
+    ])
+    await page(reader, begins, () => written)
+    return performance.now() - startedMs
+  }
+  await roundMs(() => page(far, false), WARM_UP_MS)
+  for (const begins of [false, true]) {
+    const times: number[] = []
+    while (times.length < COOKIE_VISITS) {
+      times.push(await visitMs(near, far, begins))
+      await visitMs(far, near, begins)
+    }
+    const ratio = median(times) / (await roundMs(() => page(direct, begins)))
+    reportRow(
+      `${name}, ${begins ? 'BEGIN' : 'plain'}`,
+      ratio,
+      '× direct',
+      RECIPE.limits,
+      median(times),
+    )
+  }
 }
 
 async function onDuckDb(name: string): Promise<void> {

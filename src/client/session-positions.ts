@@ -57,11 +57,18 @@ export class SessionPositions {
     }
   }
 
+  /** The position that a session's queries carry; empty before its first write. */
+  of(database: string, session: string): string {
+    return this.#positions.get(`${database}/${session}`) ?? ''
+  }
+
+  raise(database: string, session: string, position: string): void {
+    this.#learn(`${database}/${session}`, position)
+  }
+
   #withPositions(begin: QueryRequest, session: string): QueryRequest['parameters'] {
-    const afterOf = (database: string): string =>
-      this.#positions.get(`${database}/${session}`) ?? ''
     return writeParts(
-      readParts(begin).map(({ database }) => ({ database, after: afterOf(database) })),
+      readParts(begin).map(({ database }) => ({ database, after: this.of(database, session) })),
     )
   }
 

@@ -2,6 +2,7 @@ import type { Consistency } from '../base/core/consistency.ts'
 import type { Log } from '../base/log.ts'
 import type { Clock } from '../base/time/clock.ts'
 import type { AskedPosition } from '../engines/engine.ts'
+import type { CommitQuestion, Commits } from '../engines/postgres/commits/recent-commits.ts'
 import type { PeerStatus } from '../mesh/latency/core/peer-status.ts'
 import type { Member, PrimaryInUse } from '../mesh/membership/core/types.ts'
 import type { RemoteCopiesDeps } from './copies/remote-copies.ts'
@@ -33,10 +34,18 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
   readonly askCommitted: (peerId: string, database: string) => Promise<string | null>
   /** Asks a peer how far its copy has got. Never rejects. */
   readonly askShown?: (peerId: string, database: string) => Promise<string | null>
-  /** Asks a peer whether its copy has a position, or gets it within a moment. Never rejects. */
-  readonly askReached: (peerId: string, database: string, position: string) => Promise<boolean>
-  /** Asks a peer for `nextTransaction` of its primary. Never rejects. */
-  readonly askNextTransaction?: (peerId: string, database: string) => Promise<string | null>
+  /** Asks a peer for `Copy.reaches`. Never rejects. */
+  readonly askReached: (
+    peerId: string,
+    database: string,
+    position: string,
+  ) => Promise<boolean | null>
+  /** Asks a peer for `Copy.commitsFor`. Never rejects. */
+  readonly askCommits?: (
+    peerId: string,
+    database: string,
+    question: CommitQuestion,
+  ) => Promise<Commits | null>
   readonly tunnels: Pick<Tunnels, 'take'>
   /** Whether the node has the entry `*`, and so may open a database after its start. */
   readonly discovers?: boolean

@@ -502,10 +502,10 @@ export class Database {
     if (this.#local !== null) this.#follow(this.#local)
   }
 
-  #follow({ engine: { failover } }: LocalCopy): void {
+  #follow({ engine: { failover }, postgres }: LocalCopy): void {
     failover?.followPosition((peerId) => this.questions.position(peerId))
     failover?.followWriter?.(() => this.hasWriter())
-    failover?.followTransactions?.(() => this.questions.nextTransaction())
+    if (postgres !== null) postgres.askCommits = (question) => this.questions.commitsFor(question)
   }
 
   /** Reads the state of the local copy, and tells its server whether it may write. */

@@ -16,7 +16,10 @@ import { loadPrimaryMemories, savePrimaryMemories } from './writer/primaries-fil
 import {
   COMMITTED,
   decodePositionRequest,
+  decodeCommitQuestion,
+  encodeCommits,
   NEXT_TRANSACTION,
+  UNSENT,
   NO_POSITION,
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
@@ -74,7 +77,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     askPosition: (primary, database, mayBeShared) => positions.ask(primary, database, mayBeShared),
     askCommitted: (peerId, database) => positions.askCommitted(peerId, database),
     askShown: (peerId, database) => positions.askShown(peerId, database),
-    askNextTransaction: (peerId, database) => positions.askNextTransaction(peerId, database),
+    askCommits: (peerId, database, question) => positions.askCommits(peerId, database, question),
     askReached: (peerId, database, position) => positions.askReached(peerId, database, position),
     announce: (offers) => membership.driver.updateSelf({ databases: offers }),
     announceListing: (listsServers) => membership.driver.updateSelf({ listsServers }),
@@ -130,5 +133,8 @@ async function answer(databases: Databases, request: PositionRequest): Promise<s
     return (await database.local?.engine.failover?.nextTransaction?.()) ?? NO_POSITION
   if (about === SHOWN) return (await database.reads.positions.shownHere()) ?? NO_POSITION
   if (about === COMMITTED) return (await database.reads.positions.committedHere()) ?? NO_POSITION
-  return (await database.local?.reaches(about)) === true ? about : NO_POSITION
+  const question = decodeCommitQuestion(about)
+  if (question !== null) return encodeCommits((await database.local?.commitsFor(question)) ?? null)
+  const hasReached = await database.local?.reaches(about)
+  return hasReached === true ? about : hasReached === null ? UNSENT : NO_POSITION
 }

@@ -252,6 +252,21 @@ export interface ReadsView {
   }>
 }
 
+/** The share of reads that replicas answer, for all databases with a primary and other copies. */
+export interface ReplicaReadsView {
+  /** The share of the last 15 to 30 s; null without reads. */
+  readonly ratio: number | null
+  /** The main reason of the other reads in that time; null if there were none. */
+  readonly stay: {
+    readonly code: string
+    readonly reason: string
+    readonly nextStep: string
+  } | null
+  readonly stepMs: number
+  /** The share in each step of the last five minutes, the oldest first. */
+  readonly ratios: ReadonlyArray<number | null>
+}
+
 /** A PostgreSQL server to which this node connects itself. */
 export interface ListedServerView extends NodeView {
   readonly database: string

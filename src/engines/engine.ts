@@ -101,7 +101,7 @@ export interface FailoverServer {
   position(): Promise<string | null>
   /** The ID that the local primary would give its next transaction, in the place of the LSN. */
   nextTransaction?(): Promise<string | null>
-  /** `ask` finds `nextTransaction` of the primary in use. */
+  /** @deprecated Nodes do not call it. */
   followTransactions?(ask: () => Promise<string | null>): void
   /** `unlessSilent` ends the wait for a replica's answer with null if that has stalled. */
   followSilence?(unlessSilent: UnlessSilent): void

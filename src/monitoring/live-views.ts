@@ -96,4 +96,8 @@ export interface LiveRatesView {
   readonly queriesPerSecond: number
   readonly forwardedPerSecond: number
   readonly failedPerSecond: number
+  /** The share of the reads of the last 15 to 30 s at replicas; absent where there are none. */
+  readonly replicaPercent?: number | null
+  /** The main reason of the other reads. */
+  readonly stay?: { readonly reason: string; readonly nextStep: string }
 }

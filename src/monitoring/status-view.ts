@@ -4,7 +4,12 @@ import type { MemberState } from '../mesh/membership/core/types.ts'
 import type { PartitionStatusView, QuorumStatusView } from '../mesh/membership/partitions/views.ts'
 import type { LocalHealthView } from '../mesh/membership/views.ts'
 import type { EtcdView, GroupView } from '../coordination/views.ts'
-import type { ListedServerView, LocalCopyView, RefusedPrimaryView } from '../databases/views.ts'
+import type {
+  ListedServerView,
+  LocalCopyView,
+  RefusedPrimaryView,
+  ReplicaReadsView,
+} from '../databases/views.ts'
 import type { LocalDoubtView } from '../queries/two-phase/views.ts'
 import type { PauseView } from '../databases/pauses/views.ts'
 
@@ -14,6 +19,8 @@ export interface MonitoredStatus {
   readonly databases: readonly LocalCopyView[]
   /** The servers of URLs with `servers=all`. Older nodes omit it. */
   readonly listedServers?: readonly ListedServerView[]
+  /** Absent without recent reads of a database that has replicas. */
+  readonly replicaReads?: ReplicaReadsView
   /** Servers that call themselves primary and get no writes. Older nodes omit it. */
   readonly refusedPrimaries?: readonly RefusedPrimaryView[]
   /** Prepared transactions that recovery cannot finish, by database. Older nodes omit it. */

@@ -157,6 +157,7 @@ function inspectMesh({
     copies: () => copyWatch.copies(),
     cost: () => cost.view(),
     readTotals: () => readShares.totals(),
+    replicaReads: () => readShares.overview(),
     ownCosts: () => cost.own(),
     nodes: (database) => copyWatch.describe(servedNodes(databaseViews, database)),
     latency: (database, hours) => latencyService.view(servedNodes(databaseViews, database), hours),

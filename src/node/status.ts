@@ -83,6 +83,7 @@ export function nodeStatus(
   { httpUrl, isHttpOpen, postgres, alerts }: Announced,
 ): NodeStatusView {
   const { mesh, datagrams, members, names, partitions } = membership
+  const replicaReads = routing.readShares.overview()
   return {
     ...memberViews.self(),
     nameConflict: names.isContested(options.name),
@@ -104,6 +105,7 @@ export function nodeStatus(
     },
     databases: databaseViews.localCopies(),
     listedServers: databaseViews.listedServers(),
+    ...(replicaReads && { replicaReads }),
     refusedPrimaries: databaseViews.refusedPrimaries(),
     load: { ...memberViews.localLoad(), ...(load.monitor.isRecovering && { isRecovering: true }) },
     members: memberViews.countByState(),

@@ -20,8 +20,9 @@ import {
   type ReopenedBlock,
 } from './failures/client-block.ts'
 import { FATE_REPORTS } from './failures/lost-work.ts'
+import { hidesNow } from './blocks/block-ties.ts'
 import { isReplicaRefusal } from './failures/replica-answer.ts'
-import { asFatal, ServerRefusal } from './failures/report.ts'
+import { refusalOf, asFatal, ServerRefusal } from './failures/report.ts'
 import { RECORDED_BYTES_MAX } from './failures/sent-messages.ts'
 import { lacksIsolation, needInCluster, needToBegin, needToGoOn, type Verdict } from './need.ts'
 import { codeQuestion } from './pooler/code-question.ts'
@@ -30,6 +31,7 @@ import type { Need } from './routing/routes.ts'
 import type { Question } from './state/session-tracker.ts'
 import type { Kinds } from './statement-access.ts'
 import { newTransaction, type Transaction } from './transaction.ts'
+import { failedBy } from './signals.ts'
 import type { Waits } from './waits.ts'
 
 /** A block waits this long for a replica that it has chosen, before it moves to the primary. */
@@ -84,7 +86,9 @@ export class Attempt {
   classify(): Promise<void> | void {
     const { translator, delivery, backend, routes, current, traits } = this.#exchange
     const { request } = this
-    const { wishes } = request.terms
+    const { wishes, refusal } = request.terms
+    const isNewAfter = wishes.after !== undefined && routes.consistency.isNewAfter(wishes.after)
+    if (isNewAfter || refusal !== undefined) return this.#takeAfter()
     const begins = translator.isIdle && !delivery.isBlockMoving
     this.beginsTransaction = begins
     if (begins && delivery.refusal === null) {
@@ -103,6 +107,22 @@ export class Attempt {
     if (kinds === null || lacksIsolation(kinds, begins, this.#exchange)) return this.#findKinds()
     this.request = request.withKinds(kinds)
     this.#applyRules()
+  }
+
+  /** Checks a new value of `reedbase.after`. A batch with a wrong one does not run. */
+  async #takeAfter(): Promise<void> {
+    const [exchange, { request }] = [this.#exchange, this]
+    const { wishes, refusal } = request.terms
+    this.#isWarm = false
+    try {
+      if (refusal !== undefined) throw refusalOf(refusal)
+      await exchange.routes.consistency.takeAfter(wishes.after as string)
+    } catch (error) {
+      if (!exchange.translator.isInTransaction || request.firstBatch !== request) throw error
+      this.request = failedBy(error, request, exchange)
+      return this.#decide({ need: exchange.backend.need })
+    }
+    await this.classify()
   }
 
   /** A transaction on a replica or a worker is classified even after a split has ended. */
@@ -127,8 +147,7 @@ export class Attempt {
     const [{ request }, { transaction }] = [this, exchange.current]
     if (this.beginsTransaction) return this.#decide(needToBegin(request, exchange))
     const isAfterNow = transaction.movable !== null && exchange.backend.block.hasReadNow
-    if (isAfterNow && request.kinds?.some(({ tie, showsNow }) => tie === 'now' && !showsNow))
-      exchange.traits.mixesTimes = true
+    if (isAfterNow && request.kinds?.some(hidesNow) === true) exchange.traits.mixesTimes = true
     this.#decide(needToGoOn(request, transaction, exchange))
   }
 

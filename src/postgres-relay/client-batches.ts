@@ -1,4 +1,5 @@
 /** Reads the batches in a client's messages, and the SQL that they run. */
+import { crc32 } from 'node:zlib'
 import { FrontendMessage } from '../postgres-protocol/wire/message-types.ts'
 import { afterName, statementAt, textAt } from '../postgres-protocol/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../postgres-protocol/wire/message-splitter.ts'
@@ -84,6 +85,20 @@ export function opensPortal(messages: Buffer): boolean {
   for (let at = 0; at < messages.length; at = messageEnd(messages, at))
     if (messages[at] === bind && messages[at + MESSAGE_HEAD_BYTES] !== 0) return true
   return false
+}
+
+/** Returns a digest of the texts and parameters in the messages, without the names they use. */
+export function valuesIn(messages: Buffer): number {
+  let digest = 0
+  for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
+    const [type, body] = [messages[at], at + MESSAGE_HEAD_BYTES]
+    // A named statement is prepared only once, but an unnamed one may have constants.
+    const isText = type === FrontendMessage.query || (type === parse && messages[body] === 0)
+    const start = type === bind ? afterName(messages, afterName(messages, body)) : body
+    if (isText || type === bind)
+      digest = crc32(messages.subarray(start, messageEnd(messages, at)), digest)
+  }
+  return digest
 }
 
 /** Whether the messages would remove the unnamed statement, as a Parse does even if it fails. */

@@ -9,7 +9,7 @@ import {
   type LinkLoss,
   type LinkReceiver,
 } from '../engines/postgres/links/server-link.ts'
-import { LONG_READ_BYTES } from '../engines/postgres/long-reads.ts'
+import { LONG_READ_BYTES } from '../engines/postgres/shape-records.ts'
 import { POSITION_VALUE_QUERY } from '../engines/postgres/server-positions.ts'
 import type { ClientOutput } from '../postgres-protocol/session.ts'
 import { UNEXPECTED } from '../postgres-protocol/unexpected.ts'
@@ -17,6 +17,7 @@ import { ServerMessages, type ReportFields } from '../postgres-protocol/wire/ser
 import { Backend } from './backend.ts'
 import type { LostBatches } from './translation/batches.ts'
 import { endOf } from './blocks/batch-end.ts'
+import { BlockTies } from './blocks/block-ties.ts'
 import { boundCalls } from './blocks/bound-calls.ts'
 import { KeptTime } from './blocks/kept-time.ts'
 import { readsNow } from './blocks/movable-block.ts'
@@ -24,10 +25,10 @@ import { endsBatchOrCopy, firstBatch, opensPortal } from './client-batches.ts'
 import type { Setback } from './core/session.ts'
 import type { ReopenedBlock } from './failures/client-block.ts'
 import { DeliveryMachine } from './failures/delivery-machine.ts'
-import { LongReadWatch } from './failures/long-read-watch.ts'
 import { isInBlockAfter, lostWith } from './failures/lost-work.ts'
 import { ReplicaAnswer } from './failures/replica-answer.ts'
 import { SentMessages } from './failures/sent-messages.ts'
+import { ShapeWatch } from './failures/shape-watch.ts'
 import type { RelayDeps } from './inspection.ts'
 import { guardedReceiver } from '../engines/postgres/links/guarded-receiver.ts'
 import { Listening } from './listening/listening.ts'
@@ -52,6 +53,8 @@ export interface Incident {
   readonly setback: Setback
   readonly report?: ReportFields
   readonly loss?: LinkLoss
+  /** The statements that a replica had run before it refused one. */
+  readonly completed?: number
 }
 
 /** The session, as its exchange sees it. */
@@ -96,7 +99,13 @@ export class Exchange implements LinkReceiver {
   readonly delivery = new DeliveryMachine()
   readonly sent = new SentMessages()
   readonly #replicaAnswer = new ReplicaAnswer()
-  readonly watch: LongReadWatch
+  readonly watch: ShapeWatch
+  readonly #ties: BlockTies
+  /**
+   * The named portal of the replica's batch. While it is `watched`, the batch leaves the replica if
+   * rows remain. It is `open` unless the whole answer has shown that none do.
+   */
+  #portal: 'watched' | 'open' | null = null
   /** The calls of `set_config` in the replica's batch. */
   #calls: ReturnType<typeof boundCalls> | undefined
   /** Called when the connection is ready for the client's messages, or lost. */
@@ -149,7 +158,8 @@ export class Exchange implements LinkReceiver {
       onSilent: guarded(() => owner.handleSetback({ setback: 'silence' }), fail),
     })
     const onLong = guarded(() => owner.handleSetback({ setback: 'long-read' }), fail)
-    this.watch = new LongReadWatch(clock, statements.long, onLong)
+    this.watch = new ShapeWatch(clock, statements.records, onLong)
+    this.#ties = new BlockTies(statements)
   }
 
   /** Whether the client's messages have to wait for the server's answer, or for its end. */
@@ -199,6 +209,13 @@ export class Exchange implements LinkReceiver {
     await this.untilReady()
   }
 
+  /** Waits until the server has answered the batches that it has got. */
+  async untilAnswered(): Promise<void> {
+    if (this.backend.link === null) return
+    this.backend.write(this.translator.askAfterBatch({ sql: '', finish: () => undefined }, true))
+    await this.untilReady()
+  }
+
   /** Returns those of the messages that the connection may get before it has answered any. */
   portionOf(messages: Buffer): Buffer {
     if (this.backend.isShared) return firstBatch(messages, endsBatchOrCopy)
@@ -209,8 +226,11 @@ export class Exchange implements LinkReceiver {
   send(request: Request): void {
     const { translator, backend, sent } = this
     const { consistency } = this.routes
-    const { reason, keptTime } = this.current.transaction
+    const { transaction } = this.current
+    const { reason, keptTime, movable } = transaction
     const [{ messages, terms }, { isInTransaction }] = [request, translator]
+    if (this.delivery.losses === 0) this.#ties.handleSent(request, transaction, isInTransaction)
+    if (sent.isEmpty) this.runs.outcome = 'done'
     this.delivery.handleSent()
     consistency.handleStatements(request)
     const wantsPosition = consistency.wantsPosition && translator.isQuiet && !backend.isShared
@@ -218,11 +238,12 @@ export class Exchange implements LinkReceiver {
     const kinds = backend.isOnReplica ? request.runKinds : null
     if (backend.isOnReplica) {
       this.watch.handleSentToReplica(this.clock.nowMs())
+      if (opensPortal(messages)) this.#portal = movable === null ? 'open' : 'watched'
       this.#calls = kinds?.some(({ setsConfig }) => setsConfig)
         ? boundCalls(messages, (name) => translator.parseOf(name))
         : undefined
-    } else if (reason === 'long-read' && sent.isEmpty)
-      this.watch.handleSentToPrimary(request.texts.run)
+    } else if ((reason === 'long-read' || reason === 'fetch-size') && sent.isEmpty)
+      this.watch.handleSentToPrimary(request)
     sent.add(request, isInTransaction)
     const standIns = terms.standIns?.length ? standInsOf(terms.standIns, keptTime) : keptTime
     this.write(translator.toServer(messages, standIns))
@@ -318,9 +339,14 @@ export class Exchange implements LinkReceiver {
     let answer = held.push(chunk, isAwaited ? 0 : translator.unanswered)
     if (!Buffer.isBuffer(answer)) {
       backend.handleHeard()
-      if (this.#owner.handleSetback({ setback: 'refusal', report: answer })) return
+      const { completed } = held
+      if (this.#owner.handleSetback({ setback: 'refusal', report: answer, completed })) return
       sent.isAnswered = true
       return this.#pass(held.take())
+    }
+    if (this.#portal === 'watched' && answer.length > 0 && !isAwaited) {
+      if (!held.wasSuspended) this.#portal = null
+      else if (this.#owner.handleSetback({ setback: 'long-read' })) return
     }
     if (held.heldBytes > HELD_BYTES_MAX) {
       const isLong = held.heldBytes > LONG_READ_BYTES
@@ -338,7 +364,8 @@ export class Exchange implements LinkReceiver {
   /** Whether a replica that may cancel it runs a batch, of which the client has seen nothing. */
   get limitsRead(): boolean {
     const { backend, sent } = this
-    if (!backend.isOnReplica || backend.link?.state.allowsLongReads !== false) return false
+    const isLimited = backend.link?.state.allowsLongReads === false || this.#portal === 'watched'
+    if (!backend.isOnReplica || !isLimited) return false
     if (this.translator.mayHaveCodeState || needsReplicaTime(this)) return false
     const isMovable = !sent.wasInBlock || this.current.transaction.movable !== null
     return !sent.isEmpty && !sent.isAnswered && isMovable && this.routes.standsForPrimary()
@@ -380,7 +407,7 @@ export class Exchange implements LinkReceiver {
     // The error may have come before the end of the block, or in the next block.
     if (transaction.keptTime?.isOver === true && isFailed)
       current.transaction = { ...transaction, keptTime: new KeptTime(null) }
-    this.watch.handleAnswered(translator.completed > 0)
+    this.watch.handleAnswered(this.runs.outcome)
     if (backend.isOnReplica && translator.isInTransaction) this.#recordBatch(translator.completed)
     else if (backend.isOnReplica) {
       if (transaction.movable === 'may-write' && backend.block.reads > 0)
@@ -389,6 +416,7 @@ export class Exchange implements LinkReceiver {
         this.#recordSettings()
       backend.block.clear()
     }
+    this.#portal = null
     this.sent.clear()
   }
 
@@ -415,7 +443,7 @@ export class Exchange implements LinkReceiver {
       calls: this.#calls,
       durationMs: this.watch.elapsedMs,
       completed,
-      opensPortal: request !== null && opensPortal(request.messages),
+      opensPortal: this.#portal !== null,
       isFailed: translator.isFailed,
     })
     if (!translator.isInTransaction) return
@@ -454,6 +482,7 @@ export class Exchange implements LinkReceiver {
     if (this.isFull) this.#setFull(false)
     this.sent.clear()
     this.#replicaAnswer.clear()
+    this.#portal = null
     this.wake()
     return this.translator.handleLost()
   }

@@ -6,16 +6,18 @@ import type { Clock } from '../base/time/clock.ts'
 import type { StatementKind } from '../engines/postgres/statements/statement-kinds.ts'
 import type { StayReason } from '../queries/routing/core/stay-reasons.ts'
 import type { Backend } from './backend.ts'
-import { whyAtPrimary, whyBlockMoves } from './blocks/block-rules.ts'
+import { portalLeftBy, type TimeReads, whyAtPrimary, whyBlockMoves } from './blocks/block-rules.ts'
+import { readsNowLast } from './blocks/block-ties.ts'
 import { hidesSettings } from './blocks/code-settings.ts'
 import { endsBlock } from './blocks/movable-block.ts'
-import { leavesBatchOpen } from './client-batches.ts'
+import { leavesBatchOpen, opensPortal, valuesIn } from './client-batches.ts'
 import { RECORDED_BYTES_MAX } from './failures/sent-messages.ts'
 import type { Request } from './request.ts'
 import type { Need, Routes } from './routing/routes.ts'
 import type { SessionTraits } from './session-traits.ts'
 import type { Kinds } from './statement-access.ts'
 import type { Transaction } from './transaction.ts'
+import type { Translator } from './translation/translator.ts'
 
 export interface Situation {
   readonly routes: Pick<
@@ -28,6 +30,7 @@ export interface Situation {
     | 'statements'
   >
   readonly backend: Pick<Backend, 'need' | 'link' | 'isOnReplica' | 'isOnStandby' | 'block'>
+  readonly translator: Pick<Translator, 'mayHaveCodeState'>
   readonly traits: Readonly<SessionTraits>
   readonly clock: Pick<Clock, 'nowMs'>
 }
@@ -52,7 +55,10 @@ export function needToBegin(request: Request, at: Situation): Verdict {
   const long = whyLong(request, at)
   if (long !== null) return atPrimary(long)
   if (kinds !== null && beginsPlain(kinds, at)) {
-    const reason = whyPlainStays(at) ?? whyBlockMoves(messages, texts, kinds.slice(1), null)
+    const reason =
+      whyPlainStays(at) ??
+      whyBlockMoves(messages, texts, kinds.slice(1), null) ??
+      whyPortalStays(request, at)
     return reason === null ? { need: 'read', changes: { movable: 'may-write' } } : atPrimary(reason)
   }
   if (kinds !== null && beginsReadOnly(kinds, at)) {
@@ -63,11 +69,12 @@ export function needToBegin(request: Request, at: Situation): Verdict {
 }
 
 /** Whether `needToBegin` gives a batch with just this statement any copy, and nothing to record. */
-export function fitsAnyCopy(sql: string, kinds: Kinds, at: Situation): boolean {
+export function fitsAnyCopy(sql: string, messages: Buffer, kinds: Kinds, at: Situation): boolean {
   const kind = kinds?.length === 1 ? kinds[0] : undefined
   if (kind?.server !== 'any' || kind.step !== null || kind.effect !== 'read') return false
   const isBound = at.traits.staysAtPrimary || at.backend.link?.state.isProcessKnown === true
-  return !isBound && !at.routes.statements.long.has(sql)
+  const { records } = at.routes.statements
+  return !isBound && !(records.wasLong(sql) && records.isLong(sql, valuesIn(messages)))
 }
 
 function needOfStatements({ messages, kinds }: Request, at: Situation): Verdict {
@@ -100,31 +107,64 @@ function whyPlainStays({ routes, traits, clock }: Situation): StayReason | null 
 }
 
 function whyReadOnlyStays(
-  { messages, texts }: Request,
+  request: Request,
   kinds: readonly StatementKind[],
   at: Situation,
 ): StayReason | null {
-  const { staysAtPrimary, isReadOnly, mixesTimes } = at.traits
+  const { staysAtPrimary, isReadOnly } = at.traits
   if (staysAtPrimary) return 'needs-server'
   // The plain BEGIN of a read-only user counts as READ ONLY.
   const others = isReadOnly ? kinds.filter(({ isPlainBegin }) => !isPlainBegin) : kinds
   const isWhole = endsBlock(kinds.at(-1))
   if (!isWhole && !isReadCommitted(at)) return 'transaction-mode'
-  return whyBlockMoves(messages, texts, others, isWhole ? 'all' : mixesTimes ? 'none' : 'shown')
+  const timeReads = isWhole ? 'all' : timeReadsOf(request, at)
+  return (
+    whyBlockMoves(request.messages, request.texts, others, timeReads) ?? whyPortalStays(request, at)
+  )
+}
+
+/** For a read-only block that has not read the time yet. */
+function timeReadsOf(request: Request, { traits, routes }: Situation): TimeReads {
+  if (traits.mixesTimes) return 'none'
+  return readsNowLast(request, routes.statements) ? 'all' : 'shown'
+}
+
+/**
+ * A cursor cannot move. So a read with a named portal runs at a replica only if it can start again
+ * at the primary when it turns out to have more rows than its first fetch takes.
+ */
+function whyPortalStays(request: Request, at: Situation): StayReason | null {
+  const portal = portalLeftBy(request.messages)
+  if (portal === null) return null
+  const { routes, translator } = at
+  if (portal === 'unnamed')
+    return routes.statements.records.isTieUnused(request.texts.run?.at(-1) ?? '')
+      ? null
+      : 'fetch-size'
+  const leavesState = request.kinds?.some(
+    ({ tie, codeSettings }) => tie === 'state' || codeSettings,
+  )
+  const canStartAgain =
+    routes.standsForPrimary() &&
+    !leavesState &&
+    !translator.mayHaveCodeState &&
+    !needsReplicaTime(at)
+  return portal === 'named' && canStartAgain ? whyLong(request, at) : 'fetch-size'
 }
 
 /** For a later request of a transaction that was placed like a read. */
 export function needToGoOn(request: Request, { movable }: Transaction, at: Situation): Verdict {
-  const { backend, traits, routes } = at
+  const { backend, routes } = at
   if (movable === null || (movable === 'read-only' && !routes.standsForPrimary()))
     return { need: needAtChosenReplica(request, at), changes: { movable: null } }
   const { isFull, hasReadNow } = backend.block
   if (!backend.isOnReplica || !backend.isOnStandby || isFull) return atPrimary('needs-server')
   const { messages, texts, kinds } = request
-  const timeReads = hasReadNow ? 'all' : traits.mixesTimes ? 'none' : 'shown'
+  const timeReads = movable === 'may-write' ? null : hasReadNow ? 'all' : timeReadsOf(request, at)
   const keepsLong = backend.link?.state.allowsLongReads === true || needsReplicaTime(at)
   const reason =
-    whyBlockMoves(messages, texts, kinds, movable === 'may-write' ? null : timeReads) ??
+    whyBlockMoves(messages, texts, kinds, timeReads) ??
+    whyPortalStays(request, at) ??
     (keepsLong ? null : whyLong(request, at))
   return reason === null ? ANY_COPY : atPrimary(reason)
 }
@@ -179,8 +219,15 @@ export function needsReplicaTime({ traits, backend }: Situation): boolean {
 function whyLong({ messages, texts }: Request, { routes }: Situation): StayReason | null {
   // The relay keeps no copy of so large a batch, and could not resend it from a replica.
   if (messages.length > RECORDED_BYTES_MAX && routes.standsForPrimary()) return 'not-understood'
-  const isLong = texts.named?.some((sql) => routes.statements.long.has(sql))
-  return isLong === true && routes.standsForPrimary() ? 'long-read' : null
+  const { records } = routes.statements
+  const isLong = texts.named?.some(
+    (sql) => records.wasLong(sql) && records.isLong(sql, valuesIn(messages)),
+  )
+  return isLong === true && routes.standsForPrimary() ? longReasonOf(messages) : null
+}
+
+export function longReasonOf(messages: Buffer): StayReason {
+  return opensPortal(messages) ? 'fetch-size' : 'long-read'
 }
 
 function beginsPlain(kinds: Kinds, { traits }: Situation): boolean {

@@ -47,12 +47,14 @@ export class PlainRead {
     if (statement === null || !translator.passesUnchanged(statement.marks)) return null
     const request = reader.readPlain(messages, statement.sql)
     if (request === null) return null
+    const { after } = request.terms.wishes
+    if (after !== undefined && routes.consistency.isNewAfter(after)) return null
     const texts = [statement.sql]
     current.transaction = newTransaction(request.terms.wishes)
     routes.handleBegin(() => texts, false)
     const { isSplit } = routes
     const kinds = isSplit ? routes.statements.valid(texts) : null
-    if (isSplit && !fitsAnyCopy(statement.sql, kinds, exchange)) return null
+    if (isSplit && !fitsAnyCopy(statement.sql, messages, kinds, exchange)) return null
     const need = isSplit ? 'read' : 'write'
     const isHeld = hasLink ? backend.unparkFor(need) : takeFree(need, statement, exchange)
     if (!isHeld || routes.consistency.wantsPosition) return null
@@ -107,7 +109,7 @@ export class PlainRead {
     if (messageEnd(chunk, at) !== ready || !isSelectTag(chunk, at + BODY)) return false
     translator.handlePlainAnswer(this.request.messages[0], this.#statement)
     runs.handlePlainRead(this.#statement, this.#sentMs, rows)
-    watch.handleAnswered(true)
+    watch.handleAnswered('done')
     if (!this.#exchange.tell(chunk)) backend.link?.pause()
     backend.handleHeard()
     return true

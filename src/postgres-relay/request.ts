@@ -1,5 +1,6 @@
 /** Messages of a client that are placed together, with all that the relay knows about them. */
 import type { SettingValues } from '../postgres-protocol/settings/session-settings.ts'
+import type { SettingError } from '../postgres-protocol/settings/setting-error.ts'
 import type { RouteHints } from '../sql/hints.ts'
 import { firstBatch, textsIn, type MessageTexts } from './client-batches.ts'
 import type { SignalCall } from './signal-calls.ts'
@@ -10,6 +11,12 @@ export interface Wishes {
   readonly hints: Partial<RouteHints>
   /** Whether each transaction is routed anew, and its route reported. */
   readonly isExplaining: boolean
+  /** The value of `reedbase.after`; absent if it is empty. */
+  readonly after?: string
+}
+
+export function withAfter({ hints, isExplaining }: Wishes, after: string): Wishes {
+  return after === '' ? { hints, isExplaining } : { hints, isExplaining, after }
 }
 
 /** The parts of a request that the node handles itself, and not the server. */
@@ -20,7 +27,9 @@ export interface Terms {
   /** Texts to run in place of prepared ones, in the order in which those are bound. */
   readonly standIns?: ReadonlyArray<readonly [prepared: string, sql: string]> | undefined
   /** A call that the node has yet to carry out. */
-  readonly signal?: SignalCall | undefined
+  readonly signal?: SignalCall | 'show-position' | undefined
+  /** An error of the node's own, with which the request fails. */
+  readonly refusal?: SettingError | undefined
 }
 
 export interface Lookups {

@@ -11,6 +11,7 @@ import { reportOf, ServerRefusal } from './failures/report.ts'
 import { SIGNAL_PORTAL } from './failures/server-errors.ts'
 import type { RelayDeps } from './inspection.ts'
 import type { Request } from './request.ts'
+import { withPosition } from './shown-position.ts'
 import type { SignalCall } from './signal-calls.ts'
 import { quote } from './state/session-state.ts'
 
@@ -30,20 +31,28 @@ export async function signal(
 ): Promise<Request> {
   const { messages } = request
   const { signal: call, ...terms } = request.terms
-  const { texts } = call as SignalCall
   try {
+    if (call === 'show-position') return await withPosition(request, exchange)
     // The server warns of a number that nobody has, and returns false.
     if (!(await deliver(call as SignalCall, exchange, deps)))
       return request.withMessages(messages, terms)
   } catch (error) {
-    exchange.translator.errors.ofSignal = reportOf(error)
-    exchange.runs.handleParse(texts[0])
-    return request.withMessages(failingBatch(messages, SIGNAL_PORTAL), terms)
+    return failedBy(error, request, exchange)
   }
+  const { texts } = call as SignalCall
   if (messages[0] !== FrontendMessage.query)
     return request.withMessages(messages, { ...terms, standIns: [texts] })
   exchange.runs.handleRewritten(texts[1], texts[0])
   return request.withMessages(new MessageWriter().query(texts[1]).take(), terms)
+}
+
+/** Returns a request that its server fails with this error, so that savepoints remain. */
+export function failedBy(error: unknown, request: Request, exchange: Exchange): Request {
+  const { messages, texts, terms } = request
+  exchange.translator.errors.ofSignal = reportOf(error)
+  exchange.runs.handleParse(texts.run?.at(-1) ?? '')
+  const { wishes } = exchange.translator.isIdle ? terms : exchange.current.transaction
+  return request.withMessages(failingBatch(messages, SIGNAL_PORTAL), { wishes })
 }
 
 /** Returns whether a session has got the signal. @throws MeshError */

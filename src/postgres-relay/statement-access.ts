@@ -5,8 +5,9 @@
  */
 import { background } from '../base/background.ts'
 import { MeshError } from '../base/errors.ts'
+import type { Clock } from '../base/time/clock.ts'
 import type { Database } from '../databases/database.ts'
-import { LongReads } from '../engines/postgres/long-reads.ts'
+import { ShapeRecords } from '../engines/postgres/shape-records.ts'
 import type { KindSource } from '../engines/postgres/statements/classifier.ts'
 import type { CodeEpoch } from '../engines/postgres/statements/code-catalog.ts'
 import { WRITE, type StatementKind } from '../engines/postgres/statements/statement-kinds.ts'
@@ -38,8 +39,6 @@ interface Known {
   readonly codeEpoch: number
   /** The version of the stored code that the kinds hold for, if a caller has named one. */
   readonly version: string | null
-  /** A replica has refused the text. */
-  readonly isRefused: boolean
 }
 
 /** PREPARE would keep a constant beyond its transaction. */
@@ -55,10 +54,11 @@ export class StatementAccess {
   readonly #known = new WeakMap<Shape, Known>()
   /** The database's stored code, as far as the sessions have read it from the catalog. */
   readonly code = new StoredCode()
-  readonly long = new LongReads()
+  readonly records: ShapeRecords
   #isWarm = false
 
-  constructor(source: () => KindSource, owner: () => Owner) {
+  constructor(source: () => KindSource, owner: () => Owner, clock: Pick<Clock, 'nowMs'>) {
+    this.records = new ShapeRecords(clock)
     this.#source = source
     this.#owner = owner
   }
@@ -85,12 +85,14 @@ export class StatementAccess {
     if (texts === null) return null
     const all: StatementKind[] = []
     for (const sql of texts) {
-      const known = this.#known.get(shapeOf(sql))
+      const shape = shapeOf(sql)
+      const known = this.#known.get(shape)
       if (known === undefined) return null
       const { owner, routeEpoch, code, codeEpoch } = known
       if (mustHold && (owner.epoch !== routeEpoch || code?.holds(codeEpoch) === false)) return null
-      if (texts.length === 1) return known.kinds
-      for (const kind of known.kinds) all.push(kind)
+      const kinds = this.records.hasRefusals ? this.#withRefusal(shape, known.kinds) : known.kinds
+      if (texts.length === 1) return kinds
+      for (const kind of kinds) all.push(kind)
     }
     return all
   }
@@ -118,9 +120,7 @@ export class StatementAccess {
     const [routeEpoch, codeEpoch] = [owner.epoch, source.code.epoch]
     try {
       const parsed = (await source.kindsOf(sql, version)).map((kind) => withMarks(kind, sql))
-      const found = (await this.#showsNow(shape)) ? parsed.map(showingNow) : parsed
-      const isRefused = this.#known.get(shape)?.isRefused === true
-      const kinds = isRefused ? found.map(atPrimary) : found
+      const kinds = (await this.#showsNow(shape)) ? parsed.map(showingNow) : parsed
       this.#known.set(shape, {
         kinds,
         owner,
@@ -129,9 +129,8 @@ export class StatementAccess {
         codeEpoch,
         // A refusal may only mean that the catalog could not be read.
         version: kinds.every(({ harmless }) => harmless !== undefined) ? version : null,
-        isRefused,
       })
-      return kinds
+      return this.#withRefusal(shape, kinds)
     } catch (error) {
       if (error instanceof MeshError) return null
       throw error
@@ -145,12 +144,8 @@ export class StatementAccess {
     return kinds?.every(({ tie }) => tie !== 'now') === true
   }
 
-  /** Remembers that a replica has refused the text, so that it goes to the primary from now on. */
-  handleRefused(text: string): void {
-    const shape = shapeOf(text)
-    const known = this.#known.get(shape)
-    if (known !== undefined)
-      this.#known.set(shape, { ...known, kinds: known.kinds.map(atPrimary), isRefused: true })
+  #withRefusal(shape: Shape, kinds: readonly StatementKind[]): readonly StatementKind[] {
+    return this.records.isRefused(shape) ? kinds.map(refused) : kinds
   }
 }
 
@@ -162,8 +157,9 @@ function showingNow(kind: StatementKind): StatementKind {
   return kind.step === null ? { ...kind, showsNow: true } : kind
 }
 
-function atPrimary(kind: StatementKind): StatementKind {
-  return kind.effect === 'read' || kind.server === 'own' ? { ...kind, server: 'primary' } : kind
+function refused(kind: StatementKind): StatementKind {
+  const isRead = kind.effect === 'read' || kind.server === 'own'
+  return isRead ? { ...kind, server: 'primary', isRefused: true } : kind
 }
 
 /** Adds to a statement's kind what only its text shows. */
@@ -171,6 +167,7 @@ function withMarks(kind: StatementKind, sql: string): StatementKind {
   const { effect, functions, tie } = kind
   if (effect === 'write')
     return functions.length > 0 && marksOf(sql).pins ? { ...kind, isGrantedByReplica: true } : kind
+  if (marksOf(sql).deallocates !== null) return { ...kind, deallocates: true }
   // The relay would pin the session, which must not happen at a replica.
   if (kind.setsConfig === true && marksOf(sql).pins) return { ...WRITE, isGrantedByReplica: true }
   const isUnrepeatable = effect === 'setting' && (UNREPEATABLE.test(sql) || marksOf(sql).pins)

@@ -27,6 +27,9 @@ interface Run extends StatementRun {
   isAnswered: boolean
 }
 
+/** `suspended` means that a portal has rows left. */
+export type BatchOutcome = 'done' | 'suspended' | 'failed'
+
 const DIGIT_0 = 0x30
 const DIGIT_9 = 0x39
 const RETURNS_ROWS = /^(?:SELECT|FETCH|COPY) /
@@ -53,6 +56,8 @@ export class StatementRuns {
   #freeAtMs = 0
   /** Whether a statement of the open transaction has written. */
   hasWritten = false
+  /** The worst outcome since this was last reset. */
+  outcome: BatchOutcome = 'done'
 
   /** With null, nothing is recorded. */
   constructor(deps: StatementRunsDeps | null = null) {
@@ -184,6 +189,7 @@ export class StatementRuns {
 
   /** Handles PortalSuspended: the server has returned the requested number of rows. */
   handleSuspended(): void {
+    if (this.outcome === 'done') this.outcome = 'suspended'
     const run = this.#waiting[0]
     if (run === undefined) return
     run.access = 'read'
@@ -209,6 +215,7 @@ export class StatementRuns {
   }
 
   handleError(code: string): void {
+    this.outcome = 'failed'
     this.#isCopyIn = false
     // A statement that fails while it is prepared was never executed.
     if (this.#waiting[0]?.batch !== this.#ended) {

@@ -130,6 +130,7 @@ export class InspectedNode {
           {
             database: 'shop',
             servers: new Map([['db1:5432', 3]]),
+            atReplicas: 2,
             stays: new Map([['has-room', 3] as const]),
           },
         ],

@@ -18,5 +18,6 @@ export function parsedStatements(): StatementAccess {
   return new StatementAccess(
     () => ({ kindsOf, code: { epoch: 0, holds: () => true } }),
     () => owner,
+    { nowMs: () => 0 },
   )
 }

@@ -5,6 +5,8 @@ import type { Answer, Transcript, Visit } from './events.ts'
 import type { Form } from './forms.ts'
 import { Link } from './link.ts'
 import { Session, type Target } from './session.ts'
+import { DRIVERS } from './work/drivers.ts'
+import { JOB, MIGRATED, UNEVEN } from './work/events.ts'
 import { CANCEL, LARGE_EXPORTS, longExports, SLOW_EXPORTS } from './work/exports.ts'
 import { MIGRATIONS, VACUUM } from './work/maintenance.ts'
 import { PAGES } from './work/pages.ts'
@@ -48,6 +50,10 @@ export function planDay(seed: number, { dayMs, pagesPerClient, conflictMs }: For
     every(7000, [CANCEL]),
     every(1000, [VACUUM]),
     every(dayMs / 12, MIGRATIONS, dayMs / 8),
+    every(110, DRIVERS),
+    every(250, [MIGRATED]),
+    every(100, [JOB]),
+    every(250, [UNEVEN]),
   ]
 }
 

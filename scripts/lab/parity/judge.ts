@@ -4,6 +4,11 @@ import { type Answer, type FaultPeriod, type Period, REPLICAS, type Transcript }
 export const MOVED_PERCENT_MIN = 50
 /** The time that a node gets to notice that a replica is well again. */
 const NOTICE_MS = 1000
+const WINDOW_MS = 10_000
+/** Fewer reads in a window say too little. */
+const WINDOW_READS_MIN = 20
+/** Each of these kinds is judged by itself, too, because all its short reads can move. */
+const MOVABLE = /^(?:page: reads|prepared|driver|migrated|uneven)/
 const WRITE = /^(INSERT|UPDATE|CREATE|ALTER|TRUNCATE)/
 
 export interface Run {
@@ -38,6 +43,8 @@ export interface Judgement {
   /** Shares count only reads that ran while a replica was well. */
   readonly shortReads: Share
   readonly readsByWork: ReadonlyMap<string, Share>
+  /** The shares in each window, of all short reads and of each kind that can move. */
+  readonly windows: ReadonlyMap<string, Share>
   readonly findings: readonly Finding[]
   /** The broken rules. The day passes if there are none. */
   readonly violations: readonly string[]
@@ -70,6 +77,9 @@ export function judge(evidence: Evidence): Judgement {
     )
   if (node !== 'none' && (of === 0 || 100 * moved < MOVED_PERCENT_MIN * of))
     violations.push(`only ${moved} of ${of} short reads moved while a replica was well`)
+  for (const [window, share] of node === 'none' ? [] : shares.windows)
+    if (100 * share.moved < MOVED_PERCENT_MIN * share.of)
+      violations.push(`${window}: only ${share.moved} of ${share.of} moved`)
   if (node === 'ended') violations.push('the node ended')
   if (evidence.conflicts === 0) violations.push('the lab caused no recovery conflict')
   if (odd !== undefined) violations.push(`the direct run failed: ${odd.sql}: ${odd.error}`)
@@ -118,21 +128,34 @@ function placeOf({ hasMoved }: Answer): string {
   return hasMoved ? ' -- at a replica' : ' -- at the primary'
 }
 
-function countMoves({ relayed, faults }: Evidence): Pick<Judgement, 'shortReads' | 'readsByWork'> {
+function countMoves({
+  relayed,
+  faults,
+}: Evidence): Pick<Judgement, 'shortReads' | 'readsByWork' | 'windows'> {
   const shortReads: Share = { moved: 0, of: 0 }
   const readsByWork = new Map<string, Share>()
+  const windows = new Map<string, Share>()
   for (const { kind, answers } of relayed.visits.values()) {
     const work = kind.replace(/:.*/, '')
     for (const answer of answers) {
       const unwell = new Set(faultsDuring(faults, answer).map(({ replica }) => replica))
       if (answer.hasMoved === null || unwell.size === REPLICAS.length) continue
-      const ofWork = readsByWork.get(work) ?? { moved: 0, of: 0 }
-      readsByWork.set(work, ofWork)
-      for (const share of answer.isShortRead ? [ofWork, shortReads] : [ofWork]) {
+      const shares = [shareIn(readsByWork, work)]
+      const from = (Math.floor(answer.fromMs / WINDOW_MS) * WINDOW_MS) / 1000
+      if (answer.isShortRead) shares.push(shortReads, shareIn(windows, `all from ${from} s`))
+      if (answer.isShortRead && MOVABLE.test(kind))
+        shares.push(shareIn(windows, `${kind}, from ${from} s`))
+      for (const share of shares) {
         share.of++
         if (answer.hasMoved) share.moved++
       }
     }
   }
-  return { shortReads, readsByWork }
+  for (const [window, { of }] of windows) if (of < WINDOW_READS_MIN) windows.delete(window)
+  return { shortReads, readsByWork, windows }
+}
+
+function shareIn(shares: Map<string, Share>, key: string): Share {
+  if (!shares.has(key)) shares.set(key, { moved: 0, of: 0 })
+  return shares.get(key) as Share
 }

@@ -13,7 +13,8 @@ const percent = ({ moved, of }: Share): string =>
   `${Math.floor((100 * moved) / Math.max(of, 1))} % of ${of}`
 
 export function drawDay(seed: number, evidence: Evidence, judgement: Judgement): string {
-  const { statements, shortReads, readsByWork, findings, violations } = judgement
+  const { statements, shortReads, readsByWork, windows, findings, violations } = judgement
+  const lowest = [...windows].sort(([, a], [, b]) => a.moved / a.of - b.moved / b.of).slice(0, 3)
   return [
     `\nSeed ${seed}: ${statements} statements, ${evidence.conflicts} recovery conflicts`,
     ...evidence.faults.map(
@@ -22,6 +23,7 @@ export function drawDay(seed: number, evidence: Evidence, judgement: Judgement):
     ),
     `Moved while a replica was well: ${percent(shortReads)} short reads`,
     `  ${[...readsByWork].map(([work, share]) => `${work} ${percent(share)}`).join(', ')}`,
+    `Lowest windows: ${lowest.map(([name, share]) => `${name}: ${percent(share)}`).join('; ')}`,
     `Moved in each second, in %: ${drawMoves(evidence.relayed)}`,
     ...groupBy(findings, titleOf).flatMap(([title, group]) => drawGroup(title, group)),
     '',

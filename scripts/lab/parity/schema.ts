@@ -1,6 +1,6 @@
 /** The application's tables. Each client changes only the rows of its own tenant. */
 
-export const TENANTS = 16
+export const TENANTS = 20
 export const ORDERS = 50
 export const PRODUCTS = 200
 /** Each document has 1 KiB. */
@@ -22,6 +22,10 @@ export const SCHEMA = `
   CREATE TABLE documents (id int PRIMARY KEY, body text);
   INSERT INTO documents SELECT id, repeat(md5(id::text), 32)
     FROM generate_series(1, ${DOCUMENTS}) id;
+  CREATE TABLE people AS SELECT 1 AS id, 'Ada'::varchar(20) AS name;
+  CREATE TABLE imports (n int);
+  CREATE VIEW own_past_orders AS
+    SELECT * FROM orders WHERE tenant = current_setting('request.tenant')::int AND placed < now();
   CREATE TABLE scratch (tenant int, n int);
   CREATE TABLE profile AS SELECT 'no tenant' AS name;
   ${tenantSchemas.join('\n')}

@@ -47,6 +47,10 @@ export class Session {
     this.#record = record
   }
 
+  get database(): string {
+    return this.#target.database
+  }
+
   async read(columnsAndRest: string, options: AskOptions = {}): Promise<void> {
     await this.ask(`SELECT ${SERVER}, ${columnsAndRest}`, { ...options, isShortRead: true })
   }

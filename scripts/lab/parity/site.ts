@@ -11,8 +11,8 @@ import { Link } from './link.ts'
 import { SCHEMA } from './schema.ts'
 import type { Target } from './session.ts'
 
-/** PostgreSQL's defaults, which TestServer lowers. */
-const DEFAULTS = ['max_connections = 100', 'max_wal_senders = 10']
+/** PostgreSQL's defaults, which TestServer lowers, and room for each run's prepared job. */
+const DEFAULTS = ['max_connections = 100', 'max_wal_senders = 10', 'max_prepared_transactions = 2']
 const CATCH_UP_MS = 5000
 const CALM_PERCENT = 10
 /**

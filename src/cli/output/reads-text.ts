@@ -9,7 +9,7 @@ const staysShown = 4
 const replicasShown = 5
 
 export const LONG_READS_REMEDY =
-  'Set hot_standby_feedback = on there to let them move. The primary then keeps dead rows while such a read runs.'
+  'Set hot_standby_feedback = on there to let them move, and vacuum_truncate = off for their tables, so that VACUUM cancels none. The primary then keeps dead rows while such a read runs.'
 
 export function longReadsText(replicas: readonly string[]): string {
   return `${listed(replicas, replicasShown)} may cancel reads, so that long or large reads run at the primary`

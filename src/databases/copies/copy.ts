@@ -1,4 +1,5 @@
 import type { Access, QueryEngine } from '../../engines/engine.ts'
+import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
 import type { RoleLogin } from '../../engines/postgres/connections/role-login.ts'
 import type { LinkReceiver, ServerLink } from '../../engines/postgres/links/server-link.ts'
 
@@ -28,14 +29,17 @@ export interface Copy {
   readonly hasPositions: boolean
   /** True for a PostgreSQL replica that is known to cancel long reads. */
   readonly mayCancelReads: boolean
-  /** Whether it has a position, or gets it within a moment. */
-  reaches(position: string): Promise<boolean>
+  /**
+   * Whether it has a position, or gets it within a moment. Null if it lacks an asynchronous commit
+   * that the primary has not sent yet.
+   */
+  reaches(position: string): Promise<boolean | null>
   /** A position that covers all that it has shown; null without an answer. */
   shown(): Promise<string | null>
   /** The position of its last commit; null unless it answers as the primary. */
   committed(): Promise<string | null>
-  /** The number of a PostgreSQL primary's next transaction; null without an answer. */
-  nextTransaction(): Promise<string | null>
+  /** The commits of a PostgreSQL primary that a replica may lack; null without a list. */
+  commitsFor(question: CommitQuestion): Promise<Commits | null>
   /** Lends a connection to its PostgreSQL server. @throws MeshError */
   lend(asked: Borrowing): Promise<ServerLink>
 }

@@ -60,11 +60,13 @@ export class FreshReads {
     this.positions = new ReadPositions(deps)
     const { copies, clock } = deps
     this.silence = new SilentReplicas({ ...deps, copyAt: (peerId) => copies.copyAt(peerId) })
-    const ask = async (peerId: string, position: string): Promise<boolean> => {
+    const ask = async (peerId: string, position: string): Promise<boolean | null> => {
       const copy = copies.copyAt(peerId)
-      return (
-        (copy && (await this.silence.unlessSilent(peerId, () => copy.reaches(position)))) ?? false
-      )
+      if (copy === null) return false
+      const answer = await this.silence.unlessSilent(peerId, async () => ({
+        hasReached: await copy.reaches(position),
+      }))
+      return answer === null ? false : answer.hasReached
     }
     this.progress = new ReplicaProgress({ ask, clock })
     const positionAt = (peerId: string): Promise<string | null> =>
@@ -74,14 +76,15 @@ export class FreshReads {
       lastPosition: () => this.positions.lastOfPrimary,
       required: () => this.positions.sample(),
       lacks: async (peerId, position) => {
-        const shown = this.progress.hasReached(peerId, position) ? null : await positionAt(peerId)
+        const shown = await positionAt(peerId)
         return shown !== null && laterPosition(position, shown) !== shown
       },
+      hasReached: (peerId, position) => this.progress.hasReached(peerId, position),
       reaches: ask,
       clock,
     })
     this.#seen = new SeenStates({
-      ask,
+      ask: async (peerId, position) => (await ask(peerId, position)) === true,
       positionAt,
       askCommitted: () => new Promise(deps.askCommitted),
       isSuperseded: (position) => this.positions.isSuperseded(position),
@@ -325,8 +328,9 @@ export class FreshReads {
     level: ReadLevel,
     {
       withinMs = CATCH_UP_MS,
+      after = '',
       signal,
-    }: { readonly withinMs?: number; readonly signal: AbortSignal },
+    }: { readonly withinMs?: number; readonly after?: string; readonly signal: AbortSignal },
   ): Promise<boolean> {
     const { clock, copies } = this.#deps
     const untilMs = clock.nowMs() + Math.min(withinMs, CATCH_UP_MS)
@@ -334,7 +338,8 @@ export class FreshReads {
     while (!signal.aborted) {
       if (position === null || this.positions.isSuperseded(position))
         position = await this.requiredAt(peerId, level)
-      if (position !== null && (await this.reaches(peerId, position))) return true
+      if (position !== null && (await this.reaches(peerId, laterPosition(position, after))))
+        return true
       // The copy may have been promoted meanwhile.
       if (copies.copyAt(peerId)?.isPrimary === true) return true
       if (clock.nowMs() + CATCH_UP_POLL_MS >= untilMs) break

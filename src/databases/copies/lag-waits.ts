@@ -30,10 +30,12 @@ export interface LagWaitsDeps {
   readonly lastPosition: () => string
   /** The position that a read at a replica requires now; null if it is unknown. Never rejects. */
   readonly required: () => Promise<string | null>
-  /** Whether a replica is known to lack a position at this moment. Never rejects. */
+  /** Whether a replica is known not to have replayed a position at this moment. Never rejects. */
   readonly lacks: (peerId: string, position: string) => Promise<boolean>
-  /** Whether a replica gets a position within a moment. Never rejects. */
-  readonly reaches: (peerId: string, position: string) => Promise<boolean>
+  /** Whether a read has found that a replica has a position. */
+  readonly hasReached?: (peerId: string, position: string) => boolean
+  /** Implements `Copy.reaches`. Never rejects. */
+  readonly reaches: (peerId: string, position: string) => Promise<boolean | null>
   readonly clock: Clock
 }
 
@@ -116,13 +118,17 @@ export class LagWaits {
   /** Returns the required position if the replica lacks it. Being slow to answer is no lag. */
   async #lacked(peerId: string): Promise<string | null> {
     const position = (await this.#deps.required()) ?? ''
-    return position !== '' && (await this.#deps.lacks(peerId, position)) ? position : null
+    if (position === '' || this.#deps.hasReached?.(peerId, position) === true) return null
+    return (await this.#deps.lacks(peerId, position)) ? position : null
   }
 
   async #wait(peerId: string, position: string): Promise<number> {
-    const { reaches, clock } = this.#deps
+    const { reaches, lacks, clock } = this.#deps
     const startedMs = clock.nowMs()
     const hasReached = await reaches(peerId, position)
-    return Math.max(clock.nowMs() - startedMs, hasReached ? 0 : MISSED_MS)
+    const waitMs = clock.nowMs() - startedMs
+    if (hasReached === false) return Math.max(waitMs, MISSED_MS)
+    // No read waits for an unsent commit, or for the end of a log that has no commit.
+    return hasReached === null || (await lacks(peerId, position)) ? 0 : waitMs
   }
 }

@@ -1,3 +1,4 @@
+import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
 import { passwordOf, rolesMismatch } from '../../engines/postgres/connections/role-login.ts'
 import type { ServerLink } from '../../engines/postgres/links/server-link.ts'
 import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
@@ -55,7 +56,7 @@ export class PeerCopy implements Copy {
     return this.offer?.server !== undefined
   }
 
-  reaches(position: string): Promise<boolean> {
+  reaches(position: string): Promise<boolean | null> {
     return this.#deps.askReached(this.#peerId, this.#database, position)
   }
 
@@ -68,8 +69,8 @@ export class PeerCopy implements Copy {
     return this.#deps.askCommitted(this.#peerId, this.#database)
   }
 
-  async nextTransaction(): Promise<string | null> {
-    return (await this.#deps.askNextTransaction?.(this.#peerId, this.#database)) ?? null
+  async commitsFor(question: CommitQuestion): Promise<Commits | null> {
+    return (await this.#deps.askCommits?.(this.#peerId, this.#database, question)) ?? null
   }
 
   async lend({ receiver, signal, ...asked }: Borrowing): Promise<ServerLink> {

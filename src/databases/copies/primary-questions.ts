@@ -2,6 +2,7 @@
 import { background } from '../../base/background.ts'
 import type { Finish } from '../../base/time/shared-question.ts'
 import type { AskedPosition } from '../../engines/engine.ts'
+import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import type { DatabaseDeps } from '../database-deps.ts'
 import type { ListedServer } from '../listed/listed-server.ts'
@@ -49,11 +50,11 @@ export class PrimaryQuestions {
     return await askPosition({ ...primary, peerId: asked }, this.#copies.name, peerId === undefined)
   }
 
-  async nextTransaction(): Promise<string | null> {
+  async commitsFor(question: CommitQuestion): Promise<Commits | null> {
     const peerId = this.answering()
     return peerId === undefined
       ? null
-      : ((await this.#copies.copyAt(peerId)?.nextTransaction()) ?? null)
+      : ((await this.#copies.copyAt(peerId)?.commitsFor(question)) ?? null)
   }
 
   /** Finds the position of the primary's last commit; null if that is the local copy. */

@@ -10,12 +10,13 @@ const LAGGING_MS = 2_000
 /** It is back sooner if it gets this many positions in a row in time. */
 const RECOVERED_AFTER = 3
 const PROBE_AFTER_MISS_MS = 100
+const PROBE_AFTER_UNSENT_MS = 25
 /** Time for a lagging replica to say that it has a position already. */
 const GLANCE_MS = 10
 
 export interface ReplicaProgressDeps {
-  /** Whether a copy has a position, or gets it within a moment. Never rejects. */
-  readonly ask: (peerId: string, position: string) => Promise<boolean>
+  /** Implements `Copy.reaches`. Never rejects. */
+  readonly ask: (peerId: string, position: string) => Promise<boolean | null>
   readonly clock: Clock
 }
 
@@ -23,9 +24,11 @@ interface Progress {
   /** The last position that the replica has confirmed. */
   reached: string
   /** The latest question, until it is answered. */
-  asked: { readonly position: string; readonly answer: Promise<boolean> } | null
+  asked: { readonly position: string; readonly answer: Promise<boolean | null> } | null
   missedAtMs: number
   reachedInARow: number
+  /** Whether its last miss was an asynchronous commit that the primary had not sent. */
+  wasUnsent: boolean
 }
 
 export class ReplicaProgress {
@@ -50,15 +53,22 @@ export class ReplicaProgress {
   async reaches(peerId: string, position: string): Promise<boolean> {
     const replica = this.#of(peerId)
     if (replica.reached === position) return true
-    if (replica.asked?.position === position) return await replica.asked.answer
+    if (replica.asked?.position === position) return (await replica.asked.answer) === true
     const asked = (replica.asked = { position, answer: this.#deps.ask(peerId, position) })
     const hasReached = await asked.answer
     if (replica.asked === asked) replica.asked = null
-    if (hasReached) {
+    if (hasReached === true) {
       replica.reached = position
-      replica.reachedInARow++
-    } else this.handleMissed(peerId)
-    return hasReached
+      // Such a miss was no fault of the replica.
+      replica.reachedInARow += replica.wasUnsent ? RECOVERED_AFTER : 1
+    } else this.handleMissed(peerId, hasReached === null)
+    return hasReached === true
+  }
+
+  /** Whether a replica has lately missed a commit only because the primary had not sent it. */
+  get lacksUnsent(): boolean {
+    const sinceMs = this.#deps.clock.nowMs() - LAGGING_MS
+    return [...this.#replicas.values()].some((one) => one.wasUnsent && one.missedAtMs > sinceMs)
   }
 
   /** Whether a lagging replica has a position already. */
@@ -71,13 +81,15 @@ export class ReplicaProgress {
   /** Asks a lagging replica for a position, without waiting for the answer. */
   probe(peerId: string, position: string): void {
     const replica = this.#of(peerId)
-    const isDue = this.#deps.clock.nowMs() - replica.missedAtMs >= PROBE_AFTER_MISS_MS
+    const pauseMs = replica.wasUnsent ? PROBE_AFTER_UNSENT_MS : PROBE_AFTER_MISS_MS
+    const isDue = this.#deps.clock.nowMs() - replica.missedAtMs >= pauseMs
     if (isDue && replica.asked === null) background(this.reaches(peerId, position))
   }
 
   /** A replica did not get the position of a read in time. */
-  handleMissed(peerId: string): void {
+  handleMissed(peerId: string, wasUnsent = false): void {
     const replica = this.#of(peerId)
+    replica.wasUnsent = wasUnsent
     replica.missedAtMs = this.#deps.clock.nowMs()
     replica.reachedInARow = 0
   }
@@ -89,7 +101,13 @@ export class ReplicaProgress {
   #of(peerId: string): Progress {
     let replica = this.#replicas.get(peerId)
     if (replica === undefined) {
-      replica = { reached: '', asked: null, missedAtMs: -Infinity, reachedInARow: 0 }
+      replica = {
+        reached: '',
+        asked: null,
+        missedAtMs: -Infinity,
+        reachedInARow: 0,
+        wasUnsent: false,
+      }
       this.#replicas.set(peerId, replica)
     }
     return replica

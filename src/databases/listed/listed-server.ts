@@ -40,8 +40,8 @@ export class ListedServer extends LocalCopy<PostgresEngine> {
     return this.engine.roundTripMs
   }
 
-  override async reaches(position: string): Promise<boolean> {
-    let hasReached = false
+  override async reaches(position: string): Promise<boolean | null> {
+    let hasReached: boolean | null = false
     const answered = super.reaches(position).then((has) => (hasReached = has))
     await waitAtMost(this.#clock, ANSWER_MS, answered)
     return hasReached

@@ -1,6 +1,7 @@
 /** The copy of a database at this node, as its engine reports it. */
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { DatabaseRole, QueryEngine } from '../../engines/engine.ts'
+import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
 import type { PostgresEngine } from '../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../engines/postgres/links/server-link.ts'
 import type { DatabaseOffer, PrimaryInUse } from '../../mesh/membership/core/types.ts'
@@ -15,6 +16,12 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
 
   constructor(engine: Engine) {
     this.engine = engine
+  }
+
+  /** The engine, if it is a PostgreSQL server of the product's own. */
+  get postgres(): PostgresEngine | null {
+    const engine: QueryEngine = this.engine
+    return engine.kind === 'postgres' && 'commitsFor' in engine ? (engine as PostgresEngine) : null
   }
 
   /** Every node has a private database for itself. It is not announced. */
@@ -67,7 +74,8 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
     return this.engine.failover?.isOrphaned() === true
   }
 
-  async reaches(position: string): Promise<boolean> {
+  async reaches(position: string): Promise<boolean | null> {
+    if (this.postgres !== null) return await this.postgres.reaches(position)
     try {
       await awaitWrite(this.engine, position, '', NEVER)
       return true
@@ -85,8 +93,8 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
     return this.isSource ? await this.shown() : null
   }
 
-  async nextTransaction(): Promise<string | null> {
-    return (await this.engine.failover?.nextTransaction?.()) ?? null
+  async commitsFor(question: CommitQuestion): Promise<Commits | null> {
+    return (await this.postgres?.commitsFor(question)) ?? null
   }
 
   async lend({

@@ -7,18 +7,23 @@ import { MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { AskedPosition } from '../../engines/engine.ts'
+import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
 import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
+import { isSameTimeline, readPosition, writePosition } from '../../query-protocol/core/position.ts'
 import {
   COMMITTED,
+  decodeCommits,
   decodePosition,
+  encodeCommitQuestion,
   encodePositionRequest,
   NEXT_TRANSACTION,
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
   POSITION_TYPE,
   SHOWN,
+  UNSENT,
   type PositionRequest,
 } from './wire/position.ts'
 
@@ -91,14 +96,26 @@ export class PositionRequests {
     return this.#position(peerId, { database, about: SHOWN })
   }
 
-  /** The next transaction ID of a peer's primary; null from older peers. Never rejects. */
-  askNextTransaction(peerId: string, database: string): Promise<string | null> {
-    return this.#position(peerId, { database, about: NEXT_TRANSACTION })
+  /** The commits of a peer's primary that a replica may lack; null if unknown. Never rejects. */
+  async askCommits(
+    peerId: string,
+    database: string,
+    question: CommitQuestion,
+  ): Promise<Commits | null> {
+    const answer = await this.#request(peerId, { database, about: encodeCommitQuestion(question) })
+    if (answer === null || answer.length > 0) return answer && decodeCommits(answer)
+    // An older node names its next transaction. That is enough if all earlier ones have ended.
+    const next = (await this.#position(peerId, { database, about: NEXT_TRANSACTION })) ?? ''
+    const haveEnded =
+      isSameTimeline(next, writePosition(question.wanted)) &&
+      (readPosition(next)?.lsn ?? 0n) <= question.endedBelow
+    return haveEnded ? { ids: [], flushed: 0n, isSlowToFlush: false } : null
   }
 
-  /** Whether the copy at a peer confirms that it has a position. Never rejects. */
-  async askReached(peerId: string, database: string, position: string): Promise<boolean> {
-    return (await this.#position(peerId, { database, about: position })) !== null
+  /** Asks the copy at a peer for `Copy.reaches`. Never rejects. */
+  async askReached(peerId: string, database: string, position: string): Promise<boolean | null> {
+    const answer = (await this.#request(peerId, { database, about: position })) ?? Buffer.of()
+    return Buffer.from(UNSENT).equals(answer) ? null : decodePosition(answer) !== null
   }
 
   async #position(peerId: string, request: PositionRequest): Promise<string | null> {

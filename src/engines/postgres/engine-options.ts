@@ -2,6 +2,7 @@
 import type { Log } from '../../base/log.ts'
 import type { Finish } from '../../base/time/shared-question.ts'
 import type { Access, FailoverServer, QueryEngine } from '../engine.ts'
+import type { CommitQuestion, Commits } from './commits/recent-commits.ts'
 import type { RoleLogin } from './connections/role-login.ts'
 import type { ServerMember } from './list/server-set.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
@@ -44,6 +45,12 @@ export interface PostgresEngine extends QueryEngine, KindSource, Omit<ServerMemb
   ping(): Promise<boolean>
   /** Like `currentPosition`, without a promise. Each read at a replica may wait for it. */
   whenPositionKnown(finish: Finish<string>): void
+  /** Implements `Copy.reaches`. */
+  reaches(position: string): Promise<boolean | null>
+  /** Implements `Copy.commitsFor`. */
+  commitsFor(question: CommitQuestion): Promise<Commits | null>
+  /** The owner of the database sets it, so that it leads to the primary in use. */
+  askCommits: (question: CommitQuestion) => Promise<Commits | null>
   dataVersion(): Promise<string | null>
   tablesOf(sql: string): readonly string[]
   /** The lines of one statement's plan for any values of its parameters. */

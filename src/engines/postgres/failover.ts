@@ -9,16 +9,15 @@ import type {
   PrimaryState,
   UnlessSilent,
 } from '../engine.ts'
+import { NEXT_TRANSACTION_QUERY } from './commits/recent-commits.ts'
 import { HistoryCheck } from './history-check.ts'
 import type { ServerWatch } from './server-watch.ts'
-import { NEXT_TRANSACTION_QUERY } from './unsent-log.ts'
 
 export class PostgresFailover implements FailoverServer {
   readonly #watch: () => ServerWatch
   readonly #handleReplaced: () => void
   #primary: PrimaryState = { refusal: null, inUse: null, isUp: true }
   #askPosition: (peerId?: string) => Promise<AskedPosition | null> = () => Promise.resolve(null)
-  askNextTransaction: () => Promise<string | null> = () => Promise.resolve(null)
   unlessSilent: UnlessSilent = (ask) => ask()
   hasWriter: () => boolean = () => true
   readonly history = new HistoryCheck({
@@ -91,10 +90,6 @@ export class PostgresFailover implements FailoverServer {
 
   followWriter(hasWriter: () => boolean): void {
     this.hasWriter = hasWriter
-  }
-
-  followTransactions(ask: () => Promise<string | null>): void {
-    this.askNextTransaction = ask
   }
 
   followSilence(unlessSilent: UnlessSilent): void {

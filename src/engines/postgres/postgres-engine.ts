@@ -23,6 +23,7 @@ import { RoleVerifiers } from './connections/role-verifiers.ts'
 import { TimelineCheck } from './connections/timeline-check.ts'
 import type { PostgresEngine, PostgresOptions, ServerRole } from './engine-options.ts'
 import { codeOf } from './error-fields.ts'
+import type { CommitQuestion, Commits } from './commits/recent-commits.ts'
 import { PostgresFailover } from './failover.ts'
 import { ServerLife } from './links/server-life.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
@@ -85,6 +86,7 @@ export class Engine implements PostgresEngine {
   readonly #timelines: TimelineCheck
   readonly #watch: ServerWatch
   readonly #positions: ServerPositions
+  askCommits: PostgresEngine['askCommits'] = () => Promise.resolve(null)
   readonly #classifier: StatementClassifier
   readonly #types: TypeCatalog
   readonly #verifiers: RoleVerifiers
@@ -178,7 +180,7 @@ export class Engine implements PostgresEngine {
       database,
       watch: this.#watch,
       failover: this.failover,
-      askNextTransaction: () => this.failover.askNextTransaction(),
+      askCommits: (question) => this.askCommits(question),
       history: this.failover.history,
     })
     const query = this.#watch.query.bind(this.#watch)
@@ -304,6 +306,14 @@ export class Engine implements PostgresEngine {
 
   awaitPosition(position: string, signal: AbortSignal): Promise<string> {
     return this.#positions.await(position, signal)
+  }
+
+  reaches(position: string): Promise<boolean | null> {
+    return this.#positions.reaches(position)
+  }
+
+  commitsFor(question: CommitQuestion): Promise<Commits | null> {
+    return this.#positions.commitsFor(question)
   }
 
   currentPosition(): Promise<string | null> {

@@ -6,18 +6,29 @@ import { background } from '../../base/background.ts'
 import { MeshError } from '../../base/errors.ts'
 import { FAR_MS, type Finish } from '../../base/time/shared-question.ts'
 import {
+  isAtOrBefore,
+  isSameTimeline,
   parseLsn,
   readPosition,
+  writeLsn,
   writePosition,
   type Position,
 } from '../../query-protocol/core/position.ts'
 import { cancelledError } from '../engine-errors.ts'
+import { CommitProof, HAS_COMMITS, isHeldBack } from './commits/commit-proof.ts'
+import {
+  type CommitQuestion,
+  type Commits,
+  COMMITS_COLUMNS,
+  COMMITS_MAX,
+  idsIn,
+  RecentCommits,
+} from './commits/recent-commits.ts'
 import { coverageOf, type Coverage } from './core/coverage.ts'
 import type { PostgresFailover } from './failover.ts'
 import type { HistoryCheck } from './history-check.ts'
 import { STARTED_US } from './server-reading.ts'
 import type { ServerState, ServerWatch } from './server-watch.ts'
-import { UnsentLog } from './unsent-log.ts'
 
 /** The answer to `POSITION_QUERY`. */
 export type PositionRow = ReadonlyArray<string | null>
@@ -31,8 +42,8 @@ export interface ServerPositionsDeps {
   readonly watch: Pick<ServerWatch, 'state' | 'queryServer' | 'whenAnswered' | 'poll'> &
     Partial<Pick<ServerWatch, 'roundTripMs'>>
   readonly failover: Pick<PostgresFailover, 'isReplaced' | 'inUse'>
-  /** Asks the primary for `nextTransaction`. Never rejects. */
-  readonly askNextTransaction?: () => Promise<string | null>
+  /** Asks the primary for `commitsFor`. Never rejects. */
+  readonly askCommits?: (question: CommitQuestion) => Promise<Commits | null>
   readonly history?: Pick<HistoryCheck, 'isAstray' | 'confirm'>
 }
 
@@ -53,13 +64,15 @@ export const POSITION_VALUE_QUERY = `SELECT pg_catalog.concat_ws(' ', ${POSITION
  * Reads the insert position, because an asynchronous commit is visible before it is written. The
  * snapshot is taken first, so the position covers every commit in it.
  */
-const COMMITTED_QUERY = `${POSITION_QUERY}, pg_catalog.txid_current_snapshot()::text`
+const COMMITTED_QUERY = `${POSITION_QUERY}, pg_catalog.txid_current_snapshot()::text,
+  pg_catalog.concat(pg_catalog.pg_backend_pid(), pg_catalog.pg_postmaster_start_time())`
 /** Costs the server a fraction of `COMMITTED_QUERY`, and is enough while no transaction ends. */
 const SNAPSHOT_QUERY = 'SELECT pg_catalog.txid_current_snapshot()'
 
 const REPLAYED_QUERY = `SELECT pg_catalog.pg_last_wal_replay_lsn()::text,
   (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver),
-  pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot()), ${STARTED_US}`
+  pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot()), ${STARTED_US},
+  pg_catalog.pg_last_wal_receive_lsn()::text`
 
 /** Maximum wait for replay. Healthy replicas lag less; beyond it the primary responds sooner. */
 const REPLAY_WAIT_MS = 100
@@ -68,6 +81,7 @@ const SKIP_WAIT_MS = 1_000
 const STATE_CHANGES_MAX = 3
 const PAGE_HEADER_BYTES = 24n
 const SEGMENT_HEADER_BYTES = 40n
+const NEVER = new AbortController().signal
 
 export class ServerPositions {
   readonly #deps: ServerPositionsDeps
@@ -79,7 +93,13 @@ export class ServerPositions {
   #learning: Promise<void> | null = null
   #polling: Promise<void> | null = null
   #skipWaitUntilMs = 0
-  readonly #unsent: UnsentLog
+  #received = 0n
+  /** All transactions below this ID have ended at the replica. */
+  #endedBelow = 0n
+  readonly #proof: CommitProof
+  /** Whether the last wait has ended by that proof, so that the next one begins with it. */
+  #needsProof = false
+  readonly #recent = new RecentCommits()
   /** The primary's last snapshot, and its position when that snapshot was first seen. */
   #committed: { readonly snapshot: string; readonly position: string | null } | null = null
   /** Whether the last two questions have found the same snapshot. */
@@ -87,7 +107,7 @@ export class ServerPositions {
 
   constructor(deps: ServerPositionsDeps) {
     this.#deps = deps
-    this.#unsent = new UnsentLog(deps.askNextTransaction ?? (() => Promise.resolve(null)))
+    this.#proof = new CommitProof(deps.askCommits ?? (() => Promise.resolve(null)))
   }
 
   /**
@@ -96,10 +116,15 @@ export class ServerPositions {
    */
   handleChange(): void {
     // A server that has restarted may be at an earlier position.
-    this.#replayed = 0n
     this.#committed = null
-    this.#unsent.forget()
+    this.#forgetProgress()
     if (this.#deps.watch.state.ready) background(this.#learnEnds())
+  }
+
+  #forgetProgress(): void {
+    this.#replayed = this.#received = this.#endedBelow = 0n
+    this.#proof.forget()
+    this.#recent.forget()
   }
 
   /** Returns no reader for a server that reports no timeline: it may not know the query either. */
@@ -131,7 +156,7 @@ export class ServerPositions {
     const row =
       (await watch.queryServer(isPrimary ? COMMITTED_QUERY : REPLAYED_QUERY, []))?.[0] ?? []
     const [lsnText, , , , snapshot] = row
-    if (typeof snapshot !== 'string') {
+    if (!isPrimary || typeof snapshot !== 'string') {
       const lsn = parseLsn(lsnText ?? '')
       return lsn === null ? null : writePosition({ ...(lineageOf(state) as Lineage), lsn })
     }
@@ -139,16 +164,59 @@ export class ServerPositions {
     // open transactions. The server may not send them to its replicas for many seconds.
     this.#isSnapshotSteady = this.#committed?.snapshot === snapshot
     if (this.#committed?.snapshot !== snapshot)
-      this.#committed = { snapshot, position: this.#positionIn(row) }
+      this.#committed = { snapshot, position: this.#addLandmark(row) }
     return this.#committed.position
+  }
+
+  /** Takes an answer to `COMMITTED_QUERY`, and returns its position. */
+  #addLandmark(row: PositionRow): string | null {
+    const [text, [, , , , snapshot, source]] = [this.#positionIn(row), row]
+    const position = readPosition(text ?? '')
+    if (position && snapshot)
+      this.#recent.add(`${source} ${position.timeline}`, snapshot, position.lsn)
+    return text
+  }
+
+  /** Lists the commits of this primary that a replica may lack. Null if that would not help. */
+  async commitsFor(question: CommitQuestion): Promise<Commits | null> {
+    const { watch, failover } = this.#deps
+    if (watch.state.role !== 'primary' || failover.isReplaced) return null
+    const [{ running, from }, { source }] = [this.#recent.doubtfulFor(question), this.#recent]
+    const values = [`{${running.join()}}`, String(from), writeLsn(question.wanted.lsn)]
+    const [row = []] =
+      (await watch.queryServer(`${COMMITTED_QUERY}, ${COMMITS_COLUMNS}`, values)) ?? []
+    const position = this.#addLandmark(row)
+    const [list, flushedText, isSlow] = row.slice(-3)
+    const flushed = parseLsn(flushedText ?? '')
+    const isSameLog =
+      isSameTimeline(position ?? '', writePosition(question.wanted)) &&
+      (from === question.endedBelow || source === this.#recent.source)
+    if (!isSameLog || typeof list !== 'string' || flushed === null) return null
+    const ids = idsIn(list)
+    return ids.length > COMMITS_MAX ? null : { ids, flushed, isSlowToFlush: isSlow === 't' }
   }
 
   #positionIn(row: PositionRow): string | null {
     return positionIn(row, lineageOf(this.#deps.watch.state)?.system)
   }
 
+  /** Implements `Copy.reaches`. Its read can go elsewhere, so it waits for no unsent commit. */
+  async reaches(text: string): Promise<boolean | null> {
+    try {
+      await this.await(text, NEVER, false)
+    } catch (error) {
+      if (!(error instanceof MeshError)) throw error
+      return error.details['isUnsent'] === true ? null : false
+    }
+    const { watch } = this.#deps
+    if (watch.state.role !== 'primary' || isAtOrBefore(text, this.#committed?.position)) return true
+    // A client may have made the position up.
+    const end = this.#positionIn((await watch.queryServer(POSITION_QUERY, []))?.[0] ?? [])
+    return end !== null && (isAtOrBefore(text, end) || !isSameTimeline(text, end))
+  }
+
   /** Implements `QueryEngine.awaitPosition`. */
-  async await(text: string, signal: AbortSignal): Promise<string> {
+  async await(text: string, signal: AbortSignal, waitsForUnsent = true): Promise<string> {
     const wanted = readPosition(text)
     if (wanted === null)
       throw new MeshError(
@@ -162,10 +230,10 @@ export class ServerPositions {
     const lineage = lineageOf(this.#deps.watch.state)
     if (lineage?.system === wanted.system && lineage.timeline > wanted.timeline)
       await this.#knowEnds()
-    let coverage = this.#coverageOf(wanted)
-    if (coverage === 'behind') coverage = await this.#waitFor(wanted, signal)
+    let coverage: Coverage | 'unsent' = this.#coverageOf(wanted)
+    if (coverage === 'behind') coverage = await this.#waitFor(wanted, signal, waitsForUnsent)
     if (coverage === 'lost') throw this.#lostError(text)
-    if (coverage !== 'has') throw this.#behindError()
+    if (coverage !== 'has') throw this.#behindError(coverage === 'unsent')
     const isOwnTimeline = wanted.timeline === lineageOf(this.#deps.watch.state)?.timeline
     if (isOwnTimeline && (await this.#deps.history?.confirm()) === false) throw this.#behindError()
     return this.#translated(wanted)
@@ -192,31 +260,43 @@ export class ServerPositions {
 
   #isLevelWith(wanted: Position): boolean {
     return (
-      this.#unsent.hasNoCommitBefore(wanted) &&
-      wanted.timeline === lineageOf(this.#deps.watch.state)?.timeline
+      this.#proof.covers(wanted) && wanted.timeline === lineageOf(this.#deps.watch.state)?.timeline
     )
   }
 
   /** Polls with exponential backoff, sharing each poll with the other waiting reads. */
-  async #waitFor(wanted: Position, signal: AbortSignal): Promise<Coverage> {
+  async #waitFor(
+    wanted: Position,
+    signal: AbortSignal,
+    waitsForUnsent: boolean,
+  ): Promise<Coverage | 'unsent'> {
     const startedMs = performance.now()
+    const proof = this.#proof
     for (let delayMs = 1; ; delayMs *= 2) {
+      const { awaited } = proof
       await this.#poll()
       if (signal.aborted) throw cancelledError()
       const coverage = this.#coverageOf(wanted)
-      if (coverage !== 'behind') return coverage
+      if (coverage !== 'behind') {
+        this.#needsProof = this.#replayed < wanted.lsn
+        return coverage
+      }
+      const isListed = awaited === proof.awaited && awaited?.positions.includes(wanted.lsn) === true
+      if (isListed && !waitsForUnsent && isHeldBack(awaited, this.#replayed)) return 'unsent'
       const nowMs = performance.now()
       const mayWait = nowMs >= this.#skipWaitUntilMs
       // At the first poll, the rest of the log is usually on its way.
-      if (delayMs > 1 || !mayWait) this.#unsent.examine(wanted)
+      if ((delayMs > 1 || !mayWait || this.#needsProof) && this.#received < wanted.lsn)
+        proof.examine({ wanted, replayed: this.#replayed, endedBelow: this.#endedBelow }, nowMs)
       if (!mayWait) return coverage
       const leftMs = startedMs + REPLAY_WAIT_MS - nowMs
       if (leftMs <= 0) {
         this.#skipWaitUntilMs = nowMs + SKIP_WAIT_MS
         return coverage
       }
-      await new Promise((resolve) => {
+      await new Promise<void>((resolve) => {
         setTimeout(resolve, Math.min(delayMs, leftMs))
+        if (proof.answer !== null) background(proof.answer.then((hasList) => hasList && resolve()))
       })
     }
   }
@@ -231,8 +311,11 @@ export class ServerPositions {
   async #askReplayed(): Promise<void> {
     const { watch } = this.#deps
     const { state } = watch
-    const [[lsn, timeline, endedBelow, startedUs] = []] =
-      (await watch.queryServer(REPLAYED_QUERY, [])) ?? []
+    const { awaited } = this.#proof
+    const answer = await (awaited === null
+      ? watch.queryServer(REPLAYED_QUERY, [])
+      : watch.queryServer(`${REPLAYED_QUERY}, ${HAS_COMMITS}`, [`{${awaited.ids.join()}}`]))
+    const [[lsn, timeline, endedBelow, startedUs, received, hasCommits] = []] = answer ?? []
     // Since the watch last polled, the replica has switched timelines, or another one answers.
     if (
       differs(timeline, lineageOf(state)?.timeline) ||
@@ -242,7 +325,9 @@ export class ServerPositions {
       return
     }
     this.#resetIfChanged(state)
-    this.#unsent.endedBelow = BigInt(endedBelow ?? 0)
+    this.#endedBelow = BigInt(endedBelow ?? 0)
+    this.#received = parseLsn(received ?? '') ?? 0n
+    if (awaited !== null && hasCommits === 't') this.#proof.handleArrived(awaited)
     const replayed = parseLsn(lsn ?? '')
     if (replayed !== null && replayed > this.#replayed) this.#replayed = replayed
   }
@@ -252,10 +337,9 @@ export class ServerPositions {
     // A server that is down may come back with the same history.
     if (history === null || cacheKey === this.#cacheKey) return
     this.#cacheKey = cacheKey
-    this.#replayed = 0n
+    this.#forgetProgress()
     this.#ends = new Map()
     this.#endsBy = null
-    this.#unsent.forget()
     this.#learning = null
   }
 
@@ -321,13 +405,13 @@ export class ServerPositions {
     return writePosition({ ...lineage, lsn: lineage.system === wanted.system ? wanted.lsn : 0n })
   }
 
-  #behindError(): MeshError {
+  #behindError(isUnsent = false): MeshError {
     return new MeshError(
       'ERR_TOO_STALE',
       `this copy of ${this.#deps.database} does not have the last write of the session yet`,
       {
         nextStep: 'Try again shortly, and leave out local-only, so that another copy can answer.',
-        details: { started: 'no', reason: 'position' },
+        details: { started: 'no', reason: 'position', ...(isUnsent && { isUnsent }) },
       },
     )
   }

@@ -10,7 +10,7 @@ export interface ServerReading extends Omit<ReplicaReading, 'primary'> {
   readonly hasCitus: boolean
   /** A primary's insert position, and a time before it was read. */
   readonly written: { readonly lsn: bigint; readonly atMs: number } | null
-  /** Whether the settings keep a replica from cancelling reads for the primary's VACUUM. */
+  /** Whether the settings keep a replica from cancelling reads for rows that VACUUM removes. */
   readonly allowsLongReads: boolean
   /** Null if the server does not expose a control file. */
   readonly lineage: {

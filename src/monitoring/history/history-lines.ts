@@ -2,7 +2,14 @@
 import { DAY_MS } from './core/retention.ts'
 import type { TimeSteps } from '../../base/core/time-steps.ts'
 import type { HistoryLineView, HistoryMetric } from './views.ts'
-import { OWN_SERIES, PEER_CPU, PEER_UP, type QuerySeries } from './history-statements.ts'
+import {
+  OWN_SERIES,
+  PEER_CPU,
+  PEER_UP,
+  type QuerySeries,
+  READS,
+  READS_AT_REPLICAS,
+} from './history-statements.ts'
 
 export interface HistoryRow {
   /** Number of the step; -1 before the range. */
@@ -48,6 +55,7 @@ export function historyLines(
   },
 ): HistoryLineView[] {
   if (metric === 'queries') return queryLines(rows, steps)
+  if (metric === 'replica-reads') return [replicaLine(rows, steps)]
   const drawn = members.filter(({ isLocal }) => metric === 'cpu' || !isLocal)
   const series =
     metric === 'latency' ? seriesByName(rows, steps) : loadByPeerId(rows, { steps, members })
@@ -193,6 +201,16 @@ function queryLines(rows: readonly HistoryRow[], steps: TimeSteps): HistoryLineV
     lineOf('Forwarded', [['forwarded', 1]]),
     lineOf('Failed', [['failed', 1]]),
   ]
+}
+
+/** A step without reads is a gap. */
+function replicaLine(rows: readonly HistoryRow[], steps: TimeSteps): HistoryLineView {
+  const series = seriesByName(rows, steps)
+  const moved = series.get(READS_AT_REPLICAS)?.values
+  const values = (series.get(READS) ?? emptySeries(steps)).values.map((all, step) =>
+    all ? rounded(Math.min(100, (100 * (moved?.[step] ?? 0)) / all)) : null,
+  )
+  return { name: 'At replicas', peerId: null, values, peaks: values }
 }
 
 /** Rounds to three digits, which is more than a chart shows. */

@@ -32,7 +32,12 @@ export interface HistoryReaderDeps {
 
 export type HistoryRowsDeps = Pick<HistoryReaderDeps, 'engine'> & Pick<NodeInspection, 'clock'>
 
-const UNITS = { latency: 'ms', cpu: 'percent', queries: 'per second' } as const
+const UNITS = {
+  latency: 'ms',
+  cpu: 'percent',
+  queries: 'per second',
+  'replica-reads': 'percent',
+} as const
 const NOT_RECORDED =
   'This node records no history (tables.write is off), so only the last 15 minutes are known.'
 

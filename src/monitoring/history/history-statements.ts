@@ -13,6 +13,8 @@ export const OWN_SERIES = 'own'
 
 export const PEER_CPU = 'reedbase_peer_cpu_ratio'
 export const PEER_UP = 'reedbase_peer_up'
+export const READS = 'reedbase_reads_total'
+export const READS_AT_REPLICAS = 'reedbase_reads_at_replicas_total'
 
 /**
  * `succeeded` includes cancelled queries. `served` counts the queries run for peers, which
@@ -25,7 +27,12 @@ export type QuerySeries = 'succeeded' | 'failed' | 'forwarded' | 'served'
  * (the mean), `peak` and `last`.
  */
 export function historyStatement(metric: HistoryMetric, steps: TimeSteps): string {
-  return { latency: latencyStatement, cpu: cpuStatement, queries: queriesStatement }[metric](steps)
+  return {
+    latency: latencyStatement,
+    cpu: cpuStatement,
+    queries: queriesStatement,
+    'replica-reads': readsStatement,
+  }[metric](steps)
 }
 
 function latencyStatement(steps: TimeSteps): string {
@@ -48,6 +55,11 @@ function queriesStatement(steps: TimeSteps): string {
       'reedbase_queries_served_for_peers_total', 'reedbase_queries_total')
     AND (metric <> 'reedbase_queries_total' OR labels = '{"decision":"forward"}')`
   return ratesStatement(steps, { series, labels: "''", condition })
+}
+
+function readsStatement(steps: TimeSteps): string {
+  const condition = `metric IN ('${READS}', '${READS_AT_REPLICAS}')`
+  return ratesStatement(steps, { series: 'metric', labels: "''", condition })
 }
 
 /** Returns this node's CPU, and the query rate of each database, whose name is in `labels`. */

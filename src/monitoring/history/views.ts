@@ -4,7 +4,7 @@
  * `latency`: round trips to the peers. `cpu`: CPU load of this node and its peers. `queries`:
  * finished queries of this node.
  */
-export const HISTORY_METRICS = ['latency', 'cpu', 'queries'] as const
+export const HISTORY_METRICS = ['latency', 'cpu', 'queries', 'replica-reads'] as const
 export type HistoryMetric = (typeof HISTORY_METRICS)[number]
 
 export interface HistoryView {

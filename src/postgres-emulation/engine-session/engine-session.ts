@@ -37,6 +37,7 @@ export class EngineSession implements ClientSession {
     this.#settings = new SessionSettings({
       login,
       node: inspection.name,
+      position: () => this.#work.position,
       copyAccess: () => {
         const engine = inspection.engineOf(login.database)
         const isReadOnly = engine?.isReadOnly === true || deps.rights?.writes === false

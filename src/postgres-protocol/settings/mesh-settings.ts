@@ -6,6 +6,7 @@ import { CONSISTENCIES, readConsistency } from '../../base/core/consistency.ts'
 import { readDuration } from '../../base/options/core/quantity.ts'
 import { MeshError } from '../../base/errors.ts'
 import { findHintComments } from '../../sql/hint-comments.ts'
+import { readPosition } from '../../query-protocol/core/position.ts'
 import { routePriceText } from '../../query-protocol/core/price-text.ts'
 import type { RouteReport } from '../../query-protocol/wire/types.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
@@ -16,8 +17,11 @@ import { fixed, flag } from './value-forms.ts'
 import { describeWarning, type QueryWarning } from '../../query-protocol/core/warnings.ts'
 
 export const MESH_PREFIX = 'reedbase.'
+export const AFTER = 'reedbase.after'
+export const POSITION = 'reedbase.position'
 
 const ROWS: ReadonlyArray<readonly [string, string, Parameter['form'], string]> = [
+  ['after', '', position, 'Makes reads see what reedbase.position stood for in another session.'],
   ['cheapest', '', optionalFlag, 'Reads at the cheapest copy, even if this node is healthy.'],
   ['consistency', '', consistency, 'What reads must see: strong, node or eventual.'],
   ['dialect', 'postgres', dialect, 'The SQL that a DuckDB database takes: postgres or duckdb.'],
@@ -25,6 +29,7 @@ const ROWS: ReadonlyArray<readonly [string, string, Parameter['form'], string]> 
   ['last_route', '', fixed, 'Where the last query ran, and why.'],
   ['max_staleness', '', duration, 'Reads only copies that are known to be this fresh, as 5s.'],
   ['node', '', fixed, 'Name of the node that this session is connected to.'],
+  ['position', '', fixed, 'Stands for the writes that this session has committed.'],
   ['route', '', route, 'Route hints of the session, as zone=eu-west.'],
   ['strict', 'off', flag, 'Fails a query instead of warning if a data file leaves a doubt.'],
   ['within', '', duration, 'How much further than the nearest copy a cheaper one may be, as 20ms.'],
@@ -55,6 +60,21 @@ export function meshParameters(): Iterable<Parameter> {
 /** An empty value leaves the choice to the database. */
 function optionalFlag(value: string, name: string): string {
   return value.trim() === '' ? '' : flag(value, name)
+}
+
+function position(value: string, name: string): string {
+  const text = value.trim()
+  if (text === '' || readPosition(text) !== null) return text
+  throw invalidValue(name, value, `Give what SHOW ${POSITION} has returned, or an empty value.`)
+}
+
+/** The error for a SHOW whose answer would not cover the writes before it. */
+export function uncommittedPosition(): SettingError {
+  return new SettingError(
+    '25001',
+    `${POSITION} cannot cover writes that are not committed yet`,
+    'Send the SHOW by itself, after the COMMIT.',
+  )
 }
 
 function duration(value: string, name: string): string {

@@ -7,10 +7,12 @@ import type { RouteReport } from '../../query-protocol/wire/types.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import type { Login } from '../session.ts'
 import {
+  AFTER,
   MESH_PREFIX,
   meshParameterOf,
   meshParameters,
   MeshSettings,
+  POSITION,
   routeNotice,
   warningNotice,
   withComments,
@@ -42,6 +44,8 @@ export interface SessionSettingsDeps {
   /** Name of the local node. */
   readonly node: string
   readonly copyAccess: () => CopyAccess
+  /** Returns the value of `reedbase.position`. @throws SettingError */
+  readonly position?: () => string
 }
 
 /** Answer to a statement about settings. All values are text. */
@@ -135,6 +139,11 @@ export class SessionSettings {
 
   get isExplaining(): boolean {
     return this.#routing().isExplaining
+  }
+
+  /** The position that the session's reads must see; empty if none. */
+  get after(): string {
+    return this.#valueOf(AFTER) ?? ''
   }
 
   /** The route hints of the session. The object stays the same until they change. */
@@ -361,6 +370,8 @@ export class SessionSettings {
     switch (key) {
       case 'session_authorization':
         return login.user
+      case POSITION:
+        return this.#deps.position?.() ?? ''
       case 'in_hot_standby':
         return copyAccess().isStandby ? 'on' : 'off'
       case 'default_transaction_read_only':
@@ -425,6 +436,7 @@ export class SessionSettings {
 
   #showAll(): SettingAnswer {
     const rows = [...PARAMETERS.values(), ...meshParameters()]
+      .filter(({ name }) => name !== POSITION)
       .map(({ name, description }) => [name, this.get(name), description])
       .sort(([one = ''], [other = '']) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1))
     return { tag: 'SHOW', columns: ['name', 'setting', 'description'], rows }

@@ -7,10 +7,11 @@ import {
   ROLE_SETTING,
   type StatementKind,
 } from '../../engines/postgres/statements/statement-kinds.ts'
-import { messageEnd } from '../../postgres-protocol/wire/message-splitter.ts'
+import { textAt } from '../../postgres-protocol/wire/message-fields.ts'
+import { MESSAGE_HEAD_BYTES, messageEnd } from '../../postgres-protocol/wire/message-splitter.ts'
 import { FrontendMessage } from '../../postgres-protocol/wire/message-types.ts'
 import type { StayReason } from '../../queries/routing/core/stay-reasons.ts'
-import { leavesBatchOpen, opensPortal, endsBatch, type MessageTexts } from '../client-batches.ts'
+import { leavesBatchOpen, endsBatch, type MessageTexts } from '../client-batches.ts'
 import { RECORDED_BYTES_MAX } from '../failures/sent-messages.ts'
 import type { Kinds } from '../statement-access.ts'
 import { hidesSettings } from './code-settings.ts'
@@ -38,12 +39,14 @@ export function whyBlockMoves(
     leavesBatchOpen(messages)
   )
     return 'not-understood'
+  if (kinds.length === 1 && kinds[0]?.deallocates === true) return null
   const needing = kinds.find((kind) => !fitsReplica(kind, readOnly))
-  if (needing !== undefined) return whyAtPrimary(needing)
-  if (opensPortal(messages) || leavesPortalUnread(messages)) return 'needs-server'
+  const clock = readOnly === null ? 'clock' : 'hidden-clock'
+  const reason = needing && whyAtPrimary(needing)
+  if (reason !== undefined) return reason === 'clock' ? clock : reason
   // A parameter may be 'now', or the name of a setting.
   const text = messages.toString('latin1')
-  if (readOnly !== 'all' && (readOnly === null ? MOMENT : NOW_VALUE).test(text)) return 'clock'
+  if (readOnly !== 'all' && (readOnly === null ? MOMENT : NOW_VALUE).test(text)) return clock
   if (hidesSettings(kinds)) return 'needs-server'
   return ROLE_SETTING.test(text) ? 'needs-server' : null
 }
@@ -69,22 +72,34 @@ export function whyAtPrimary({
   functions,
   callsWriter,
   isGrantedByReplica,
+  isRefused,
 }: StatementKind): StayReason {
+  if (isRefused === true) return 'refused'
   if (step === 'begin' || snapshot === 'keeps') return 'transaction-mode'
   if (isGrantedByReplica === true || callsWriter === true) return 'after-write'
   if (effect === 'write') return functions.length > 0 ? 'volatile-function' : 'after-write'
   return tie === 'now' || tie === 'clock' ? 'clock' : 'needs-server'
 }
 
-/** Whether rows may remain for a later batch. Drivers set a limit of one row to drop the others. */
-function leavesPortalUnread(messages: Buffer): boolean {
-  let isUnread = false
+/**
+ * Returns the portal that may have rows left after the messages: one that is `unread`, a `named`
+ * one, or the `unnamed` one with a limit. Drivers set a limit of one row to drop the others.
+ */
+export function portalLeftBy(messages: Buffer): 'unread' | 'named' | 'unnamed' | null {
+  if (messages[0] === FrontendMessage.query && messageEnd(messages, 0) === messages.length)
+    return null
+  const unread = new Set<string>()
+  let [isNamed, isLimited] = [false, false]
   for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
     const type = messages[at]
-    if (isUnread && endsBatch(type)) return true
-    if (type === FrontendMessage.bind) isUnread = true
-    else if (type === FrontendMessage.execute)
-      isUnread = messages.readInt32BE(messageEnd(messages, at) - 4) > 1
+    if (unread.size > 0 && endsBatch(type)) return 'unread'
+    if (type !== FrontendMessage.bind && type !== FrontendMessage.execute) continue
+    const portal = textAt(messages, at + MESSAGE_HEAD_BYTES)
+    if (type === FrontendMessage.bind) unread.add(portal)
+    else if (!unread.delete(portal)) continue
+    else if (portal !== '') isNamed = true
+    else isLimited = messages.readInt32BE(messageEnd(messages, at) - 4) > 1
   }
-  return isUnread
+  if (isNamed) return isLimited ? 'unread' : 'named'
+  return isLimited ? 'unnamed' : null
 }

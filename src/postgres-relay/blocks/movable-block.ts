@@ -151,7 +151,7 @@ export class MovableBlock {
       this.#hasSet ||= step === null
       this.#record(sql)
     } else if (effect === 'write') this.#settings = null
-    else {
+    else if (kind.deallocates !== true) {
       this.#hasRead = true
       this.reads++
       this.#hasCursor ||= effect === 'session'

@@ -79,7 +79,7 @@ export interface Session {
 
 /** A request on its way to a server. */
 export interface Attempt {
-  readonly request: { readonly terms: { readonly signal?: object | undefined } }
+  readonly request: { readonly terms: { readonly signal?: object | string | undefined } }
   readonly beginsTransaction: boolean
   readonly needsPrimary: boolean
   /** Whether the server is known to have all that the request must see. */

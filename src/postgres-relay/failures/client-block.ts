@@ -55,7 +55,7 @@ export const SNAPSHOT_ON_REPLICA: ReportFields = {
 export const LEFT_AS_LONG: ReportFields = {
   ...REPLICA_BEHIND,
   M: 'the read was too long for a replica that may cancel it, and the primary did not take it',
-  H: 'Run it again. With hot_standby_feedback = on, a replica keeps such reads.',
+  H: 'Run it again. With hot_standby_feedback = on and vacuum_truncate = off, a replica keeps such reads.',
 }
 
 /** The error for a block that needs the Citus coordinator, and cannot leave its worker. */

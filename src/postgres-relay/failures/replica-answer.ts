@@ -15,6 +15,8 @@ const REFUSAL_CODES: ReadonlySet<string | undefined> = new Set(['25006', '0A000'
 
 /** Whether the primary may run what a standby has refused with this error. */
 export function isReplicaRefusal({ C, R }: ReportFields): boolean {
+  // A prepared statement whose columns have changed fails on every server.
+  if (R === 'RevalidateCachedQuery') return false
   // A setting may name a role or another object that has not reached the standby yet.
   return REFUSAL_CODES.has(C) || CONFLICT_CODES.has(C) || R === 'call_string_check_hook'
 }
@@ -26,6 +28,10 @@ export class ReplicaAnswer {
   #lastType = 0
   #batches = 0
   heldBytes = 0
+  /** The statements that have ended in the answer so far. */
+  completed = 0
+  /** Whether a portal of the last answer has rows left. */
+  wasSuspended = false
 
   /** Whether the last message that `push` has seen describes the result of a statement. */
   get isDescription(): boolean {
@@ -40,6 +46,7 @@ export class ReplicaAnswer {
    */
   push(chunk: Buffer, batches: number): Buffer | ReportFields {
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
+    if (this.heldBytes === 0) this.wasSuspended = false
     this.#rest = bytes
     this.heldBytes += chunk.length
     let at = 0
@@ -50,6 +57,8 @@ export class ReplicaAnswer {
       if (end > bytes.length) break
       this.#lastType = bytes[at] as number
       if (this.#lastType === BackendMessage.ready) this.#batches++
+      else if (this.#lastType === BackendMessage.commandComplete) this.completed++
+      else if (this.#lastType === BackendMessage.portalSuspended) this.wasSuspended = true
       else if (this.#lastType === BackendMessage.error) {
         const report = readReport(bytes, at)
         if (isReplicaRefusal(report)) return report
@@ -77,6 +86,6 @@ export class ReplicaAnswer {
   clear(): void {
     if (this.#held.length > 0) this.#held = []
     this.#rest = NO_BYTES
-    this.heldBytes = this.#batches = 0
+    this.heldBytes = this.#batches = this.completed = 0
   }
 }

@@ -1,5 +1,6 @@
 /** Errors in the protocol's form: the server's own, and those of the mesh. */
 import { MeshError } from '../../base/errors.ts'
+import type { SettingError } from '../../postgres-protocol/settings/setting-error.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
 import { reportFieldsAt } from '../../postgres-protocol/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES } from '../../postgres-protocol/wire/message-splitter.ts'
@@ -34,8 +35,13 @@ export class ServerRefusal extends MeshError {
   }
 }
 
+export function refusalOf({ sqlState, message, hint }: SettingError): ServerRefusal {
+  return new ServerRefusal({ S: 'ERROR', V: 'ERROR', C: sqlState, M: message, H: hint })
+}
+
 /** SQLSTATEs by the mesh's error code; all others become `connection_failure`. */
 const SQLSTATES: Readonly<Record<string, string>> = {
+  ERR_OPTION_INVALID: '22023',
   ERR_OVERLOADED: '53300',
   ERR_QUERY_CANCELLED: '57014',
   ERR_NOT_PRIMARY: '25006',

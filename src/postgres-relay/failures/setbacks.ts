@@ -1,8 +1,9 @@
 /** Finds where a session stands at a setback, and carries out the remedy of ../core/session.ts. */
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
+import { valuesIn } from '../client-batches.ts'
 import { remedyFor, type Standing } from '../core/session.ts'
 import type { Exchange, Incident } from '../exchange.ts'
-import { movesUnnoticed } from '../need.ts'
+import { longReasonOf, movesUnnoticed } from '../need.ts'
 import type { Request } from '../request.ts'
 import type { Kinds } from '../statement-access.ts'
 import { LEFT_AS_LONG } from './client-block.ts'
@@ -17,13 +18,14 @@ export function recover(exchange: Exchange, incident: Incident): Recovery {
   const { backend, translator, sent, delivery, runs } = exchange
   const [{ setback, report }, { request }, { link }] = [incident, sent, backend]
   const isAlive = setback === 'refusal' || setback === 'long-read'
-  if (setback === 'refusal') learnRefusal(exchange, report as ReportFields)
+  const refused = setback === 'refusal' ? refusedBy(exchange, incident) : []
   if (setback === 'failed-reset') backend.release('broken')
   const next = isAlive ? (request?.runKinds ?? null) : null
   const at = standingOf(exchange, incident, next)
   let recovery: Recovery = 'left'
   switch (remedyFor(setback, at)) {
     case 'stay':
+      for (const sql of refused) exchange.routes.statements.records.handleRefused(sql)
       return 'stayed'
     case 'move': {
       // The client gets this error if the primary does not take the request.
@@ -31,6 +33,7 @@ export function recover(exchange: Exchange, incident: Incident): Recovery {
       const block = at.isInBlock ? exchange.takeBlock(cause, next) : null
       if (request !== null) delivery.handleRefused(cause, request, block)
       else if (block !== null) delivery.handleMoved(block, cause)
+      exchange.watch.refused = refused
       if (setback === 'long-read') learnLong(exchange, request as Request)
       if (isAlive) exchange.abandon()
       else {
@@ -121,19 +124,32 @@ function lose(exchange: Exchange, { isInBlock, isAnswered }: Standing): Recovery
   return next.kind === 'end' ? { end: next.report } : 'left'
 }
 
-/** Sends what a replica has refused to the primary from now on. */
-function learnRefusal({ routes, traits, sent, current }: Exchange, { R, C }: ReportFields): void {
-  if (routes.isAtWorker) return
-  const mayWrite = !sent.wasInBlock || current.transaction.movable === 'may-write'
+/** Returns the texts that a replica has refused for what they are, and not for its own state. */
+function refusedBy(
+  { routes, traits, sent, current }: Exchange,
+  { report: { R, C } = {}, completed = 0 }: Incident,
+): readonly string[] {
+  const { request } = sent
+  if (routes.isAtWorker) return []
   // The session's default isolation level is no property of its statements.
-  if (R === 'GetSerializableTransactionSnapshot') traits.staysAtPrimary = true
-  else if (mayWrite && !CONFLICT_CODES.has(C))
-    for (const sql of sent.request?.texts.named ?? []) routes.statements.handleRefused(sql)
+  if (R === 'GetSerializableTransactionSnapshot') {
+    traits.staysAtPrimary = true
+    return []
+  }
+  const mayWrite = !sent.wasInBlock || current.transaction.movable === 'may-write'
+  const isOfReplica = CONFLICT_CODES.has(C) || R === 'call_string_check_hook'
+  if (request === null || !mayWrite || isOfReplica) return []
+  let before = completed
+  const failed = request.texts.run?.find(
+    (sql) => (before -= request.kindsOf([sql])?.length ?? 1) < 0,
+  )
+  return failed === undefined ? (request.texts.named ?? []) : [failed]
 }
 
 function learnLong({ routes, current }: Exchange, request: Request): void {
-  current.transaction = { ...current.transaction, reason: 'long-read' }
-  for (const sql of request.texts.run ?? [])
+  const { messages, texts } = request
+  current.transaction = { ...current.transaction, reason: longReasonOf(messages) }
+  for (const sql of texts.run ?? [])
     if (request.kindsOf([sql])?.some(({ effect }) => effect === 'read') === true)
-      routes.statements.long.add(sql)
+      routes.statements.records.handleLong(sql, valuesIn(messages))
 }

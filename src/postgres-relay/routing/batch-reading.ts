@@ -13,12 +13,13 @@ import { afterName, statementAt, textAt } from '../../postgres-protocol/wire/mes
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../postgres-protocol/wire/message-splitter.ts'
 import { FrontendMessage } from '../../postgres-protocol/wire/message-types.ts'
 import { MessageWriter } from '../../postgres-protocol/wire/message-writer.ts'
+import { laterPosition } from '../../query-protocol/core/position.ts'
 import { findHintComments } from '../../sql/hint-comments.ts'
 import { namesLevel, type RouteHints } from '../../sql/hints.ts'
 import { splitAtSemicolons, withoutComments } from '../../sql/statements.ts'
 import { endsBatch, lastTypeIn, withText } from '../client-batches.ts'
 import { HINT_IN_BLOCK, HINTED_PORTAL } from '../failures/server-errors.ts'
-import type { Lookups, Wishes } from '../request.ts'
+import { type Lookups, type Wishes, withAfter } from '../request.ts'
 import type { StatementRuns } from '../statement-runs.ts'
 import { hasSameLevel, stricter } from './levels.ts'
 import { applyStatement, raise, shownIn } from './mesh-statements.ts'
@@ -57,9 +58,13 @@ export class BatchReading {
   readonly #levels: Hints[] = []
   #place: Wishes | null = null
   #isCommented = false
+  /** The latest `reedbase.after` with which a statement of the batch reads data. */
+  #after = ''
   #block: 'none' | 'open' | 'ended'
   readonly standIns: Array<readonly [prepared: string, sql: string]> = []
   hasChanges = false
+  /** The error of a `set_config` whose value no server would refuse. It fails the whole batch. */
+  refusal: SettingError | null = null
   /** Whether the batch brings a new text with hints. */
   hasComment = false
 
@@ -74,7 +79,8 @@ export class BatchReading {
       (one, other) => stricter(one, other, this.#deps.owner),
       hints,
     )
-    return { hints: strictest, isExplaining }
+    const after = laterPosition(this.#after, this.#deps.settings.after)
+    return withAfter({ hints: strictest, isExplaining }, after)
   }
 
   /** Returns the batch for the server, which knows neither the settings nor the hints. */
@@ -163,7 +169,7 @@ export class BatchReading {
   #runStatement(sql: string, comment: Hints | null, bind?: Buffer): string {
     const { settings } = this.#deps
     const { hints, values } = settings
-    const sent = applyStatement(sql, settings, bind)
+    const sent = applyStatement(sql, settings, bind, (error) => (this.refusal = error))
     const words = sent === null ? withoutComments(sql, 'postgres') : ''
     if (BEGINS.test(words)) this.#begin(comment)
     else if (TO_SAVEPOINT.test(words)) this.#meetIfChanged(hints, this.#hintsBefore)
@@ -192,6 +198,7 @@ export class BatchReading {
   /** The statements of a block follow the comment with which it began. */
   #readData(comment: Hints | null): void {
     const { hints, isExplaining } = this.#deps.settings
+    this.#after = laterPosition(this.#after, this.#deps.settings.after)
     const isNew = this.#deps.open === null && !this.#isCommented
     this.#place ??= { hints, isExplaining }
     if (this.#block !== 'open') this.#levels.push({ ...hints, ...comment })

@@ -4,7 +4,7 @@
  * that raises the error, so that all responses stay in order. SET is unchanged: servers accept any
  * name with a dot.
  */
-import { MESH_PREFIX } from '../../postgres-protocol/settings/mesh-settings.ts'
+import { AFTER, MESH_PREFIX } from '../../postgres-protocol/settings/mesh-settings.ts'
 import type { SessionSettings } from '../../postgres-protocol/settings/session-settings.ts'
 import { SettingError } from '../../postgres-protocol/settings/setting-error.ts'
 import { readSettingStatement } from '../../postgres-protocol/settings/setting-statement.ts'
@@ -20,16 +20,18 @@ const SHOWN = /^ SELECT E'[^']*'::pg_catalog\.text AS "(reedbase\.\w+)"(?=;|$)/
 
 /**
  * Applies one statement about `reedbase.…`, and returns its text for the server; null for any other
- * statement. `bind` is the message with its parameters.
+ * statement. `bind` is the message with its parameters. `refuse` takes the error of a call that sets
+ * a malformed position, which must not pass in silence.
  */
 export function applyStatement(
   sql: string,
   settings: SessionSettings,
   bind?: Buffer,
+  refuse?: (error: SettingError) => void,
 ): string | null {
   const words = withoutComments(sql, 'postgres')
   if (STATEMENT.test(words)) return applyCommand(sql, settings)
-  if (CALL.test(words)) return applyCalls(words, settings, bind) ? sql : null
+  if (CALL.test(words)) return applyCalls(words, settings, bind, refuse) ? sql : null
   if (!RESET.test(words)) return null
   settings.resetAll()
   return sql
@@ -56,16 +58,23 @@ function applyCommand(sql: string, settings: SessionSettings): string {
 }
 
 /** Returns false unless the query has nothing but calls with constants or parameters. */
-function applyCalls(sql: string, settings: SessionSettings, bind?: Buffer): boolean {
+function applyCalls(
+  sql: string,
+  settings: SessionSettings,
+  bind?: Buffer,
+  refuse?: (error: SettingError) => void,
+): boolean {
   const withValues = sql.replace(/\$(\d+)(?:::\w+)?/g, (written, number: string) => {
     const value = bind && parameterAt(bind, Number(number) - 1)?.bytes.toString()
     return value === undefined ? written : sqlString(value === '\x01' ? 'true' : value)
   })
   const statement = readSettingStatement(withValues)
   if (statement?.kind !== 'select') return false
-  for (const { name, value, isLocal } of statement.calls)
-    if (value !== undefined && name.toLowerCase().startsWith(MESH_PREFIX))
-      setIfValid(settings, name, value ?? '', isLocal)
+  for (const { name, value, isLocal } of statement.calls) {
+    if (value === undefined || !name.toLowerCase().startsWith(MESH_PREFIX)) continue
+    const error = setIfValid(settings, name, value ?? '', isLocal)
+    if (error !== null && name.toLowerCase() === AFTER) refuse?.(error)
+  }
   return true
 }
 
@@ -90,11 +99,13 @@ function setIfValid(
   name: string,
   value: string,
   isLocal: boolean,
-): void {
+): SettingError | null {
   try {
     settings.set(name, value, isLocal)
+    return null
   } catch (error) {
     if (!(error instanceof SettingError)) throw error
+    return error
   }
 }
 

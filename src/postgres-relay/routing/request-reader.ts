@@ -13,7 +13,8 @@ import {
 } from '../../postgres-protocol/settings/session-settings.ts'
 import { startSettings } from '../../postgres-protocol/settings/start-settings.ts'
 import { firstBatch, textsIn } from '../client-batches.ts'
-import { Request, type Lookups, type Terms, type Wishes } from '../request.ts'
+import { Request, withAfter, type Lookups, type Terms, type Wishes } from '../request.ts'
+import { showsPosition, UNKNOWN_POSITION } from '../shown-position.ts'
 import { signalIn } from '../signal-calls.ts'
 import type { StatementRuns } from '../statement-runs.ts'
 import { BatchReading, type OpenTransaction } from './batch-reading.ts'
@@ -60,10 +61,10 @@ export class RequestReader {
     this.#settings = new SessionSettings({
       login: { ...login, settings: new Map(own) },
       node,
+      position: () => UNKNOWN_POSITION,
       copyAccess: () => ({ isStandby: false, isReadOnly: false }),
     })
-    const { hints, isExplaining } = this.#settings
-    this.#terms = { wishes: { hints, isExplaining } }
+    this.#terms = { wishes: withAfter(this.#settings, this.#settings.after) }
   }
 
   /** Returns a request for the messages' first `bytes`. `open` is null between transactions. */
@@ -114,8 +115,13 @@ export class RequestReader {
     const known = [open?.wishes, this.#terms.wishes, this.#prepared]
     if (!hasComment) wishes = known.find((one) => isDeepStrictEqual(one, wishes)) ?? wishes
     if (open === null) this.#prepared = wishes
-    const signal = signalIn(messages, textsIn(messages, textOf).run)
-    return new Request(messages, { wishes, settings: changed, standIns, signal }, this.#lookups)
+    const { run } = textsIn(messages, textOf)
+    const signal = showsPosition(run) ? 'show-position' : signalIn(messages, run)
+    return new Request(
+      messages,
+      { wishes, settings: changed, standIns, signal, refusal: reading.refusal ?? undefined },
+      this.#lookups,
+    )
   }
 
   /** Takes the settings of a request that goes to a server. */
@@ -132,11 +138,11 @@ export class RequestReader {
   /** Takes the settings that the server reports between transactions. Says whether they differ. */
   handleReported(reported: ReadonlyMap<string, string>): boolean {
     const settings = this.#settings
-    const known = [settings.hints, settings.isExplaining]
+    const known = [settings.hints, settings.isExplaining, settings.after]
     adoptMeshSettings(reported, settings)
     this.#isWatchful ||= settings.hasChanged
     if (this.#isWatchful) this.#before = settings.values
-    return !isDeepStrictEqual(known, [settings.hints, settings.isExplaining])
+    return !isDeepStrictEqual(known, [settings.hints, settings.isExplaining, settings.after])
   }
 
   #handleEnd(): void {
@@ -147,7 +153,7 @@ export class RequestReader {
     // If a loss has kept the server from reporting a change, it may have been rolled back.
     if (settings.values.session === before.session) this.#before = null
     const hints = stricter(settings.hints, settings.hintsWith(before), this.#deps.routes.owner)
-    const wishes = { hints, isExplaining: settings.isExplaining }
+    const wishes = withAfter({ hints, isExplaining: settings.isExplaining }, settings.after)
     const known = [this.#terms.wishes, this.#prepared].find((one) => isDeepStrictEqual(one, wishes))
     this.#terms = { wishes: known ?? wishes }
   }

@@ -5,6 +5,7 @@
  */
 import { DEFAULT_CONSISTENCY, type ReadLevel } from '../../base/core/consistency.ts'
 import type { Clock } from '../../base/time/clock.ts'
+import { checkCarried, positionOfWrites } from '../../databases/copies/carried-position.ts'
 import { ClientRecord } from '../../databases/copies/client-record.ts'
 import type { Demand } from '../../databases/copies/fresh-reads.ts'
 import type { Database } from '../../databases/database.ts'
@@ -16,23 +17,12 @@ import { background } from '../../base/background.ts'
 import type { StatementKind } from '../../engines/postgres/statements/statement-kinds.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
 import { OLDER_ROWS } from '../../query-protocol/core/older-rows.ts'
+import { laterPosition } from '../../query-protocol/core/position.ts'
 import type { Request } from '../request.ts'
 import type { Current } from '../transaction.ts'
 import type { StatementAccess } from '../statement-access.ts'
 
-type Owner = Pick<
-  Database,
-  | 'consistencyOf'
-  | 'epoch'
-  | 'handleSeenAt'
-  | 'handleWritten'
-  | 'isPrimaryAt'
-  | 'local'
-  | 'primary'
-  | 'reads'
-  | 'recordsReads'
-  | 'settings'
->
+type Owner = Database
 
 /** The server of a connection that was taken for reads. */
 interface ReadServer {
@@ -86,6 +76,10 @@ export class SessionConsistency {
   /** Whether the session's server may lack what it has read at another. */
   #lacksSeen = false
   #isWarned = false
+  /** The last value of `reedbase.after`, and the position that all later reads must see. */
+  #carried: { readonly text: string; readonly position: string } | null = null
+  /** The replica that is known to have that position, in one epoch. */
+  #carriedAt = ''
 
   constructor(deps: SessionConsistencyDeps) {
     this.#deps = deps
@@ -116,8 +110,40 @@ export class SessionConsistency {
     return this.isStrict ? { ...hints, consistency: 'strong' } : hints
   }
 
-  /** Returns the terms of a read. A session that accepts old data still sees its own writes. */
+  isNewAfter(text: string): boolean {
+    return text !== this.#carried?.text
+  }
+
+  /** Lets all later reads see a position from another session. @throws MeshError */
+  async takeAfter(text: string): Promise<void> {
+    const position = laterPosition(this.#floor, await checkCarried(this.#owner(), text))
+    if (position !== this.#floor) this.#carriedAt = ''
+    this.#carried = { text, position }
+  }
+
+  /** After a failover, the new primary defines what exists. */
+  get #floor(): string {
+    const position = this.#carried?.position ?? ''
+    return this.#owner().reads.positions.isSuperseded(position) ? '' : position
+  }
+
+  /** Returns a position that covers the session's commits, and what it carries. @throws MeshError */
+  async position(): Promise<string> {
+    const record = this.#record
+    if (record.pending !== null) record.handlePosition(await positionOfWrites(this.#owner()))
+    // A function may have written in the open block, so the next position is asked for anew.
+    if (this.#isWriting) record.pending = { peerId: '', atMs: this.#deps.clock.nowMs() }
+    return laterPosition(record.position, this.#floor)
+  }
+
   async forRead(hints: Partial<RouteHints>): Promise<Pick<TakeRequest, 'hints' | 'after'>> {
+    const terms = await this.#withOwnWrites(hints)
+    const floor = this.#floor
+    return floor === '' ? terms : { ...terms, after: laterPosition(terms.after ?? '', floor) }
+  }
+
+  /** A session that accepts old data still sees its own writes. */
+  async #withOwnWrites(hints: Partial<RouteHints>): Promise<Pick<TakeRequest, 'hints' | 'after'>> {
     const owner = this.#owner()
     if (this.isStrict) return { hints: this.hintsFor(hints) }
     const known = this.#record.pending === null ? this.#record.position : null
@@ -234,10 +260,19 @@ export class SessionConsistency {
   isConfirmed(): boolean {
     const place = this.#place
     if (place.isPrimary) return true
+    if (this.#carried !== null && this.#mayLackFloor(place)) return false
     const { peerId, level, asksPrimary } = this.#demandAt(place)
     const { reads } = place.owner
     const position = asksPrimary ? null : reads.knownRequiredAt(peerId, level)
     return position !== null && reads.progress.hasReached(peerId, position)
+  }
+
+  #mayLackFloor(place: Place): boolean {
+    return this.#server?.readsNoData === false && this.#carriedAt !== this.#keyOf(place)
+  }
+
+  #keyOf({ epoch }: Place): string {
+    return `${epoch} ${this.#server?.peerId}`
   }
 
   isLagging(): boolean {
@@ -261,13 +296,25 @@ export class SessionConsistency {
   /** Finds out whether the replica has what a read must see now, or gets it within a moment. */
   confirm(finish: (isFresh: boolean) => void): void {
     const place = this.#place
-    place.owner.reads.confirm(this.#demandAt(place), finish)
+    const demand = this.#demandAt(place)
+    const { reads } = place.owner
+    if (this.#carried === null || !this.#mayLackFloor(place)) return reads.confirm(demand, finish)
+    const key = this.#keyOf(place)
+    const confirmRest = (hasFloor: boolean): void => {
+      if (!hasFloor) return finish(false)
+      this.#carriedAt = key
+      reads.confirm(demand, finish)
+    }
+    background(reads.reaches(demand.peerId, this.#floor).then(confirmRest), () => finish(false))
   }
 
   /** Waits longer than `confirm`, for a session that cannot simply leave its server. */
   async catchUp(limits: Parameters<Owner['reads']['untilReadableAt']>[2]): Promise<boolean> {
     const { peerId, level } = this.#demandAt(this.#place)
-    return await this.#owner().reads.untilReadableAt(peerId, level, limits)
+    return await this.#owner().reads.untilReadableAt(peerId, level, {
+      ...limits,
+      after: this.#floor,
+    })
   }
 }
 

@@ -3,6 +3,7 @@
  * a listener and the primary's defaults. Sessions of different roles must share none of these.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'
 import type { PostgresEngine } from '../../engines/postgres/engine-options.ts'
 import type { RelayInspection } from '../inspection.ts'
@@ -46,7 +47,7 @@ export function sharedFactsOf(login: SessionLogin): SharedFacts {
   facts.role = role?.copy()
   const { catalogEngine, hasOtherCopies } = inspection.postgresServers.ownerOf(database)
   if (catalogEngine?.kind === 'postgres' && hasOtherCopies)
-    statementsAt(catalogEngine as PostgresEngine, ownerOf(login)).warmUp()
+    statementsAt(catalogEngine as PostgresEngine, ownerOf(login), login.inspection.clock).warmUp()
   return facts
 }
 
@@ -54,8 +55,12 @@ function ownerOf({ inspection: { postgresServers }, database }: SessionLogin): (
   return () => postgresServers.ownerOf(database)
 }
 
-function statementsAt(engine: PostgresEngine, owner: () => Database): StatementAccess {
-  const known = ofEngines.get(engine) ?? new StatementAccess(() => engine, owner)
+function statementsAt(
+  engine: PostgresEngine,
+  owner: () => Database,
+  clock: Clock,
+): StatementAccess {
+  const known = ofEngines.get(engine) ?? new StatementAccess(() => engine, owner, clock)
   ofEngines.set(engine, known)
   return known
 }
@@ -66,8 +71,8 @@ function createFacts(login: SessionLogin, local: PostgresEngine | null): SharedF
   const latest = servers.classifierOf(database, () => facts.role)
   const isOfLocal = local !== null && role === undefined
   const statements = isOfLocal
-    ? statementsAt(local, owner)
-    : new StatementAccess(() => local ?? latest(), owner)
+    ? statementsAt(local, owner, inspection.clock)
+    : new StatementAccess(() => local ?? latest(), owner, inspection.clock)
   const facts: SharedFacts = {
     statements,
     // A statement may run on the primary, and use code there that the local replica lacks.
@@ -76,6 +81,7 @@ function createFacts(login: SessionLogin, local: PostgresEngine | null): SharedF
         ? new StatementAccess(
             () => (local.role === 'primary' && local.isReady() ? local : latest()),
             owner,
+            inspection.clock,
           )
         : statements,
     isolation: new PrimaryIsolation(

@@ -289,6 +289,14 @@ export class ClientStatements {
     this.#savedBytes = 0
   }
 
+  /** Handles DEALLOCATE of a name. Returns false if a later message has used the name already. */
+  handleRemoved(name: string): boolean {
+    if (this.#awaited.some((one) => one.name === name)) return false
+    this.#remove(name)
+    for (const map of [this.#prepared, this.#synced, this.#unchecked]) map.delete(name)
+    return true
+  }
+
   /** Removes what an SQL command has deallocated. `left` lists the names that the server has. */
   reconcile(left: readonly string[]): void {
     const present = new Set(left)

@@ -81,6 +81,10 @@ export class SessionTracker {
   #hasLocalSet = false
   readonly #settingNames = new Set<string>()
   #hasLastingState = false
+  /** The statement that the next DEALLOCATE tag concerns; null unless that is certain. */
+  #deallocating: string | null = null
+  /** Whether a DEALLOCATE may be under way whose statement is not certain. */
+  #hasOtherDeallocation = false
   #hasHiddenSetting = false
   /** Whether the client has sent RESET ALL or DISCARD ALL after the last such statement. */
   #isHiddenSettingReset = false
@@ -167,6 +171,7 @@ export class SessionTracker {
   handleText(marks: TextMarks, link: LinkState): void {
     this.#endedStep = Infinity
     this.#hasAskedLastval = this.#hasSharedReading = false
+    if (marks.uses.length > 0 || this.#deallocating !== null) this.#expectDeallocation(marks, link)
     if (marks.changesState) this.#mustAsk = true
     if (marks.hasLocalSet) this.#hasLocalSet = true
     if (marks.hasLastingState) this.#hasLastingState = true
@@ -180,6 +185,13 @@ export class SessionTracker {
     if (marks.mayLeaveState || this.#names.size >= NAMES_MAX) this.#mayHaveState = true
     if (marks.writes) this.#hasWritten = true
     if (this.#mayHaveState || this.#hasWritten) this.#handleTraces(link)
+  }
+
+  #expectDeallocation({ deallocates, uses }: TextMarks, { isShared }: LinkState): void {
+    const isKnown = deallocates !== null && !isShared && this.#statements.isTaken(deallocates)
+    const isOther = !isKnown && uses.some(({ isRun }) => !isRun)
+    this.#hasOtherDeallocation ||= isOther || this.#deallocating !== null
+    this.#deallocating = isKnown && !this.#hasOtherDeallocation ? deallocates : null
   }
 
   /** Behind a transaction pooler, `SharedSession` decides when the server is asked. */
@@ -239,6 +251,11 @@ export class SessionTracker {
 
   handleTag(tag: string, isOutsideBlock: boolean): void {
     if (tag === 'COMMIT') this.handleCommit()
+    if (tag === 'DEALLOCATE') {
+      const name = this.#deallocating
+      this.#deallocating = null
+      if (name !== null && this.#statements.handleRemoved(name)) return
+    }
     if (!isStateTag(tag, this.#pin !== null)) return
     if (tag === 'DISCARD ALL' || tag === 'DISCARD SEQUENCES')
       this.#lastValue = this.#sequencesOn = null
@@ -318,7 +335,8 @@ export class SessionTracker {
     this.#mayHaveState = false
     this.#hasWritten = false
     this.#hasLoadedCode = false
-    this.#isInDoubt = false
+    this.#isInDoubt = this.#hasOtherDeallocation = false
+    this.#deallocating = null
     this.#names.clear()
     this.#lastMarks = null
   }

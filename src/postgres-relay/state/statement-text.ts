@@ -42,6 +42,8 @@ export interface TextMarks {
   readonly hasLastingState: boolean
   /** The prepared statements that it executes, deallocates or defines. */
   readonly uses: ReadonlyArray<{ readonly name: string; readonly isRun: boolean }>
+  /** The statement that it removes, if it does nothing else. */
+  readonly deallocates: string | null
   /** Whether its columns are those of a cursor or of another statement, and so may change. */
   readonly borrowsColumns: boolean
   /** Whether it is one query that shows nothing but its names. */
@@ -79,6 +81,7 @@ const SETS_SEED = /^set\s+(?:\w+\s+)?"?seed\b|\bset_config"?\s*\(\s*'seed'/i
 const CALL = /\b[a-z_][\w$]{0,62}"?\s?\(/gi
 /** A program that lists the other sessions learns nothing about its own. */
 const ASKS_PROCESS = /\bpg_backend_pid(?<!(?:<>|!=)\s?(?:pg_catalog\.)?pg_backend_pid)/i
+const DEALLOCATES = /^\s*deallocate\s+(?:prepare\s+)?(?:\w+|"\w+")\s*;?\s*$/i
 const RESETS = wordsOf('reset discard')
 
 type Marks = { -readonly [Key in keyof TextMarks]: TextMarks[Key] }
@@ -101,6 +104,7 @@ export const UNKNOWN_TEXT: TextMarks = {
   hasHiddenSetting: false,
   hasLastingState: false,
   uses: [],
+  deallocates: null,
   borrowsColumns: false,
   isPlain: false,
 }
@@ -141,6 +145,7 @@ export function readMarks(text: string): TextMarks {
   }
   marks.pins ||= marks.hasHiddenSetting || marks.hasLastingState
   marks.changesState ||= marks.pins
+  if (DEALLOCATES.test(text)) marks.deallocates = marks.uses[0]?.name ?? null
   marks.isPlain = READS.has(commands.join()) && showsOnlyNames(marks)
   return marks
 }

@@ -6,7 +6,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import { toRequest } from '../../client/request.ts'
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
-import type { StayReason } from '../routing/core/stay-reasons.ts'
+import { type StayReason, stayText } from '../routing/core/stay-reasons.ts'
 import type { NodeStatements } from '../routing/core/estimate/measured.ts'
 import { addDuration } from '../routing/read-balance.ts'
 import type { TimedStatement } from '../routing/read-times.ts'
@@ -223,10 +223,18 @@ export class FollowedSession {
       }
       this.#deps.onStatement?.(statement, route.decision, stayReason)
     }
-    const facts = { database, route, rights: caller, application: this.#session.application }
+    const facts = {
+      database,
+      route,
+      rights: caller,
+      application: this.#session.application,
+      stayReason,
+    }
     this.#deps.handleEnd(new RelayedQuery(facts, run))
   }
 }
+
+const OF_ROUTE: ReadonlySet<StayReason> = new Set(['has-room', 'no-other-copy', 'hint', 'cheap'])
 
 /** A finished statement. It only refers to its facts, and builds its record on demand. */
 export class RelayedQuery {
@@ -235,10 +243,15 @@ export class RelayedQuery {
   readonly route: RouteReport | null
   readonly #rights: ClientRights | null
   readonly #application: string
+  readonly #stay: StayReason | null
   id = 0
   isSlow = false
 
-  constructor({ database, rights, route, application }: RelayedSession, run: StatementRun) {
+  constructor(
+    { database, rights, route, application, stayReason = null }: RelayedSession,
+    run: StatementRun,
+  ) {
+    this.#stay = stayReason
     this.run = run
     this.database = database
     this.route = route
@@ -250,6 +263,12 @@ export class RelayedQuery {
     const { run, route } = this
     const { startedMs, durationMs, sql, access, rows, outcome, code } = run
     const { client, credential } = this.#rights ?? {}
+    // The route of such a read was chosen as that of a write.
+    const isKept =
+      access === 'read' &&
+      route?.decision === 'forward' &&
+      this.#stay !== null &&
+      !OF_ROUTE.has(this.#stay)
     return {
       id: this.id,
       startedWallMs: clock.wallMs() - (clock.nowMs() - startedMs),
@@ -263,7 +282,7 @@ export class RelayedQuery {
       decision: route?.decision ?? 'failed',
       executedBy: route?.executedBy ?? null,
       latencyMs: route?.latencyMs ?? null,
-      reason: route?.reason ?? '',
+      reason: isKept ? stayText(this.#stay) : (route?.reason ?? ''),
       strategy: route?.strategy ?? '',
       failedAttempts: route?.failedAttempts ?? [],
       // The decision was made for the session, not for the statement.

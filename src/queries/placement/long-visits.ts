@@ -2,17 +2,26 @@
  * Takes a query that proves long or large from a replica that may cancel it to the primary, before
  * its client has got a row. It goes on like one at a replica that is behind.
  */
+import { crc32 } from 'node:zlib'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'
 import { cancelledError } from '../../engines/engine-errors.ts'
-import { LONG_READ_BYTES, LONG_READ_MS, LongReads } from '../../engines/postgres/long-reads.ts'
+import {
+  LONG_READ_BYTES,
+  LONG_READ_MS,
+  ShapeRecords,
+  type Values,
+} from '../../engines/postgres/shape-records.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { EngineBatch } from '../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { namesPlace } from '../../sql/hints.ts'
 import type { Visit } from './types.ts'
 
 const REASON = 'The read is long or large, and a replica might cancel it'
+
+type Read = Pick<QueryRequest, 'sql' | 'parameters'>
 
 /** Whether the copy may cancel a read, for which its client has not chosen a replica. */
 export function limitsReads({ database, peerId, hints }: Visit): boolean {
@@ -22,7 +31,7 @@ export function limitsReads({ database, peerId, hints }: Visit): boolean {
 
 export class LongVisits {
   readonly #clock: Clock
-  readonly #known = new WeakMap<Database, LongReads>()
+  readonly #known = new WeakMap<Database, ShapeRecords>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -31,11 +40,12 @@ export class LongVisits {
   /** Returns the replica's whole answer; null if the read is long. `controller` cancels `run`. */
   async ifShort(
     { database }: Visit,
-    sql: string,
+    read: Read,
     controller: AbortController,
     run: () => Promise<QueryResponse>,
   ): Promise<QueryResponse | null> {
-    if (this.#known.get(database)?.has(sql) === true) return null
+    const [{ sql }, records] = [read, this.#known.get(database)]
+    if (records?.wasLong(sql) === true && records.isLong(sql, valuesOf(read))) return null
     const overdue = Promise.withResolvers<null>()
     const timer = this.#clock.setTimer(LONG_READ_MS, () => overdue.resolve(null))
     const whole = await Promise.race([run().then(readWhole), overdue.promise]).finally(() =>
@@ -43,15 +53,15 @@ export class LongVisits {
     )
     if (whole !== null) return whole
     controller.abort(cancelledError())
-    if (!this.#known.has(database)) this.#known.set(database, new LongReads())
-    this.#known.get(database)?.add(sql)
+    if (!this.#known.has(database)) this.#known.set(database, new ShapeRecords(this.#clock))
+    this.#known.get(database)?.handleLong(sql, valuesOf(read))
     return null
   }
 
   /** Explains the primary's answer to such a read, and learns from it whether the read is long. */
   atPrimary(
     database: Database,
-    sql: string,
+    read: Read,
     sentMs: number,
     response: QueryResponse,
   ): QueryResponse {
@@ -61,10 +71,19 @@ export class LongVisits {
         bytes += batch.bytes.length
       },
       handleCompleted: () =>
-        this.#known.get(database)?.handleRunAtPrimary(sql, this.#clock.nowMs() - sentMs, bytes),
+        this.#known
+          .get(database)
+          ?.handleRunAtPrimary(read.sql, valuesOf(read), this.#clock.nowMs() - sentMs, bytes),
     })
     return { ...response, batches, route: response.route && { ...response.route, reason: REASON } }
   }
+}
+
+function valuesOf({ sql, parameters }: Read): Values {
+  const text = JSON.stringify(parameters, (_, value: unknown) =>
+    typeof value === 'bigint' ? String(value) : value,
+  )
+  return crc32(text, crc32(sql))
 }
 
 async function readWhole(response: QueryResponse): Promise<QueryResponse | null> {

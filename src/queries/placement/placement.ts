@@ -102,7 +102,7 @@ export class Placement {
         placed.watch?.handleStay?.(stay)
       }
       return read.isLong
-        ? this.#long.atPrimary(databases.get(database), sql, read.sentMs, response)
+        ? this.#long.atPrimary(databases.get(database), placed.request, read.sentMs, response)
         : response
     } finally {
       read.claim.end(clock.nowMs() - startedMs)
@@ -154,7 +154,7 @@ export class Placement {
               : run()
           })
         if (!isLimited) return visitCopy()
-        return this.#long.ifShort(visit, asked.sql, signals.controller, visitCopy).then((whole) => {
+        return this.#long.ifShort(visit, request, signals.controller, visitCopy).then((whole) => {
           if (whole !== null) return whole
           read.isLong = true
           throw behindError(asked.database, target.peerId, visit.consistency)

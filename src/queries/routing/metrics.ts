@@ -53,6 +53,15 @@ export const routingMetrics: Metrics<RoutingSnapshot> = [
         ),
   ),
   counterBy(
+    'reads_at_replicas',
+    ['database'],
+    "Reads of this node's clients that a replica or follower answered. Divide by reedbase_reads_total for their share. database: its name, for the first 64.",
+    ({ reads }) =>
+      reads
+        .slice(0, LABELLED_DATABASES_MAX)
+        .map(({ database, atReplicas }) => [{ database }, atReplicas] as const),
+  ),
+  counterBy(
     'reads_stayed',
     ['database', 'reason'],
     `Reads of this node's clients that stayed at the primary or the local copy; rdb db:nodes says what to do. database: its name, for the first 64. reason: ${Object.keys(STAY_REASONS).join(', ')}.`,

@@ -100,9 +100,17 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
       readShares: new ReadShares({
         clock,
         nameOf: membership.nameOf,
-        lacksPositions: (name) => {
+        whyBehind: (name) => {
           const database = deps.databases.get(name)
-          return database.primary === null && database.isPostgres && database.hasWriter()
+          if (database.primary === null && database.isPostgres && database.hasWriter())
+            return 'no-positions'
+          return database.reads.progress.lacksUnsent ? 'async-commit' : null
+        },
+        isReplica: (name, peerId) => {
+          const database = deps.databases.get(name)
+          return database.hasOtherCopies && database.primary !== null
+            ? !database.kindAt(peerId).isPrimary
+            : null
         },
       }),
       admission,

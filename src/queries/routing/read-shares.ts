@@ -2,20 +2,24 @@
 import { OTHER } from '../../base/metrics/definition.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'
-import type { ReadsView } from '../../databases/views.ts'
+import type { ReadsView, ReplicaReadsView } from '../../databases/views.ts'
 import { STAY_REASONS, type StayReason } from './core/stay-reasons.ts'
 import type { TimedStatement } from './read-times.ts'
 
 const STEP_MS = 15_000
 const STEPS = 20
+/** The present step has only just begun at times. */
+const LATEST_STEPS = 2
 const DATABASES_MAX = 256
 const SERVERS_MAX = 64
 /** Up to this time, passing a read on is a large part of its cost. */
 const SHORT_MS = 10
 
 export interface ReadSharesDeps {
-  /** Whether the servers of a database report no WAL positions. */
-  readonly lacksPositions?: (database: string) => boolean
+  /** Returns a more exact reason than `replica-behind`, if there is one. */
+  readonly whyBehind?: (database: string) => StayReason | null
+  /** Null for a database that has no primary and replicas. */
+  readonly isReplica?: (database: string, peerId: string) => boolean | null
   readonly clock: Pick<Clock, 'nowMs'>
   readonly nameOf: (peerId: string) => string
 }
@@ -26,6 +30,7 @@ export interface ReadTotals {
   /** Counts by the name of the node, or by the address of a listed server. */
   readonly servers: ReadonlyMap<string, number>
   readonly stays: ReadonlyMap<StayReason, number>
+  readonly atReplicas: number
 }
 
 /** A total, and a ring with the counts of the last steps. */
@@ -42,9 +47,11 @@ class Count {
     this.total++
   }
 
-  recent(step: number): number {
+  /** The count of the `steps` steps that end with `step`. */
+  recent(step: number, steps = STEPS): number {
     let sum = 0
-    for (let past = Math.max(0, step - STEPS + 1); past <= this.lastStep; past++)
+    const last = Math.min(step, this.lastStep)
+    for (let past = Math.max(0, step - steps + 1); past <= last; past++)
       sum += this.#ring[past % STEPS] ?? 0
     return sum
   }
@@ -54,6 +61,8 @@ class DatabaseCount extends Count {
   readonly servers = new Map<string, Count>()
   readonly stays = new Map<StayReason, Count>()
   readonly shortThroughPeers = new Count()
+  readonly atReplicas = new Count()
+  readonly atPrimary = new Map<StayReason, Count>()
 }
 
 export class ReadShares {
@@ -82,8 +91,34 @@ export class ReadShares {
       servers.get(peerId) ?? countOf(servers, makeRoom(servers, SERVERS_MAX, step) ? peerId : OTHER)
     counts.add(step)
     server.add(step)
-    const isUnknown = stay === 'replica-behind' && this.#deps.lacksPositions?.(database) === true
-    if (stay !== null) countOf(stays, isUnknown ? 'no-positions' : stay).add(step)
+    const reason = stay === 'replica-behind' ? (this.#deps.whyBehind?.(database) ?? stay) : stay
+    if (reason !== null) countOf(stays, reason).add(step)
+    const isReplica = this.#deps.isReplica?.(database, peerId)
+    if (isReplica === true) counts.atReplicas.add(step)
+    else if (isReplica === false) countOf(counts.atPrimary, reason ?? 'has-room').add(step)
+  }
+
+  /** Whether the node helps, over all databases with a primary; null without recent reads there. */
+  overview(): ReplicaReadsView | null {
+    const step = Math.floor(this.#deps.clock.nowMs() / STEP_MS)
+    const all = [...this.#databases.values()]
+    const stays = all.flatMap(({ atPrimary }) => [...atPrimary])
+    const ratioIn = (last: number, steps: number): number | null => {
+      const moved = all.reduce((sum, { atReplicas }) => sum + atReplicas.recent(last, steps), 0)
+      const total = stays.reduce((sum, [, count]) => sum + count.recent(last, steps), moved)
+      return total === 0 ? null : Number((moved / total).toFixed(3))
+    }
+    if (ratioIn(step, STEPS) === null) return null
+    const byReason = new Map<StayReason, number>()
+    for (const [code, count] of stays)
+      byReason.set(code, (byReason.get(code) ?? 0) + count.recent(step, LATEST_STEPS))
+    const [[code, reads = 0] = []] = [...byReason].sort(([, one], [, other]) => other - one)
+    return {
+      ratio: ratioIn(step, LATEST_STEPS),
+      stay: code === undefined || reads === 0 ? null : { code, ...STAY_REASONS[code] },
+      stepMs: STEP_MS,
+      ratios: Array.from({ length: STEPS }, (_, at) => ratioIn(step - STEPS + 1 + at, 1)),
+    }
   }
 
   /** Call it after `count` for a short read that a peer has passed on to its PostgreSQL server. */
@@ -122,7 +157,7 @@ export class ReadShares {
         servers.set(name, (servers.get(name) ?? 0) + total)
       }
       const stays = new Map([...counts.stays].map(([code, { total }]) => [code, total]))
-      return { database, servers, stays }
+      return { database, servers, stays, atReplicas: counts.atReplicas.total }
     })
   }
 }

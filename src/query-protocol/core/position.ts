@@ -60,11 +60,20 @@ export function isSameTimeline(one: string, other: string): boolean {
   return first !== null && first.system === second?.system && first.timeline === second.timeline
 }
 
+/** Whether the second position covers the first, on one timeline. */
+export function isAtOrBefore(one: string, other: string | null | undefined): boolean {
+  const [first, second] = [readPosition(one), readPosition(other ?? '')]
+  if (first === null || second === null) return false
+  return (
+    first.system === second.system && first.timeline === second.timeline && first.lsn <= second.lsn
+  )
+}
+
 function readLsn(high: string, low: string): bigint {
   return (BigInt(`0x${high}`) << lowBits) | BigInt(`0x${low}`)
 }
 
-function writeLsn(lsn: bigint): string {
+export function writeLsn(lsn: bigint): string {
   const low = lsn & 0xffff_ffffn
   return `${(lsn >> lowBits).toString(16)}/${low.toString(16)}`.toUpperCase()
 }

@@ -1,4 +1,5 @@
 /** What sessions read, and what that costs the primary, with a near replica and a far primary. */
+import { readFile } from 'node:fs/promises'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../src/index.ts'
@@ -139,6 +140,27 @@ describe.skipIf(postgresBin === null)('with a far primary', () => {
     await until('an old row', async () => (await relaxed(`BEGIN; ${READ}; END`))?.n === before)
     expect(await strict(`BEGIN; ${READ}`)).toMatchObject({ n: before + 1 })
     expect((await usual.node.rdb(['db:nodes'])).stdout).toMatch(/wait \d+ ms for the primary/)
+  })
+
+  it("with the guide's remote_apply, local reads see each commit at the primary", async () => {
+    const guide = await readFile('docs/guides/consistency.md', 'utf8')
+    const recipe = /```sql\n(ALTER SYSTEM[^`]*)```/.exec(guide)?.[1]?.trim().split('\n') ?? []
+    const reader = await open(local)
+    onTestFinished(async () => {
+      for (const sql of ['ALTER SYSTEM RESET ALL', 'SELECT pg_reload_conf()'])
+        await servers.primary.sql(sql)
+    })
+    for (const sql of recipe) await servers.primary.sql(sql)
+    await expect
+      .poll(() => servers.primary.sql('SELECT sync_state FROM pg_stat_replication'))
+      .toBe('sync')
+    const writer = new pg.Client(servers.primary.url())
+    await writer.connect()
+    onTestFinished(() => writer.end())
+    for (let writes = 0; writes < 20; writes++) {
+      const { rows } = await writer.query<{ n: number }>(WRITE)
+      expect(await reader(READ)).toEqual({ n: rows[0]?.n, port: servers.replica.port })
+    }
   })
 
   it('prepared statements keep their hints, however many there are', async () => {

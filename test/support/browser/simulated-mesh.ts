@@ -190,7 +190,9 @@ export class SimulatedMesh {
             .map(({ view: { name, peerId }, baseMs, baseCpu }) =>
               lineOf(name, peerId, metric === 'cpu' ? baseCpu / 2 : baseMs),
             )
-    const unit = ({ latency: 'ms', cpu: 'percent', queries: 'per second' } as const)[metric]
+    const unit = (
+      { latency: 'ms', cpu: 'percent', queries: 'per second', 'replica-reads': 'percent' } as const
+    )[metric]
     return { metric, unit, fromWallMs, stepMs, lines, problem: null }
   }
 

@@ -50,8 +50,21 @@ export class FarServers {
   }
 
   /** Starts a node for the database `postgres`. `settings` follow its URL. */
-  async startNode(settings = '', checkout?: string): Promise<ServingNode> {
-    const hosts = `127.0.0.1:${this.farPort},127.0.0.1:${this.replica.port}`
+  startNode(settings = '', checkout?: string): Promise<ServingNode> {
+    return this.#startListing([this.farPort, this.replica.port], settings, checkout)
+  }
+
+  /** Starts such a node in the primary's region, which lists only that server. */
+  startNodeAtPrimary(settings = ''): Promise<ServingNode> {
+    return this.#startListing([this.primary.port], settings)
+  }
+
+  async #startListing(
+    ports: readonly number[],
+    settings: string,
+    checkout?: string,
+  ): Promise<ServingNode> {
+    const hosts = ports.map((port) => `127.0.0.1:${port}`).join()
     const url = `postgres://mesh@${hosts}/postgres?servers=all&sslmode=disable`
     const node = await this.mesh.start(`app${this.mesh.nodes.length}`, {
       checkout,

@@ -33,6 +33,7 @@ function open() {
   const access = new StatementAccess(
     () => classifier,
     () => owner,
+    { nowMs: () => 0 },
   )
   const now = vi.spyOn(performance, 'now').mockReturnValue(0)
   const judged = vi.spyOn(classifier, 'kindsOf')

@@ -47,6 +47,7 @@ const rowsWithEventsMin = 16
 const eventsMin = 4
 const gap = 2
 const barCells = 8
+const sparks = '▁▂▃▄▅▆▇█'
 const databasesWidthMax = 32
 
 const nodeColumns: readonly NodeColumn[] = [
@@ -152,7 +153,7 @@ export function screenLines(
     meshLine(snapshot),
     rateLine(snapshot.rates, columns),
     problem === null ? attentionLine(snapshot.attention) : [{ text: problem, style: 'red' }],
-    [],
+    replicaLine(snapshot),
     ...nodeTable(shown, sort, columns),
   ]
   if (isScrolled)
@@ -186,6 +187,7 @@ export function snapshotText(
     meshLine(snapshot),
     rateLine(snapshot.rates, output.columns()),
     attentionLine(snapshot.attention),
+    ...(snapshot.replicaReads === undefined ? [] : [replicaLine(snapshot)]),
     ...nodeTable(nodes, null, Infinity),
   ]
   return lines.map((spans) => `${drawn(spans, Infinity, output)}\n`).join('')
@@ -223,6 +225,20 @@ function rateLine(rates: TopRates | null, columns: number): Span[] {
     {
       text: `Queries: ${perSecond(rates.queries)}/s (${parts.join(', ')}).  Datagrams: ${perSecond(rates.datagrams)}/s, ${formatBytes(Math.round(rates.datagramBytes))}/s`,
     },
+  ]
+}
+
+/** The bars show the last five minutes. Without such reads, the line is blank. */
+function replicaLine({ replicaReads }: TopSnapshot): Span[] {
+  if (replicaReads === undefined) return []
+  const { ratio, ratios, stay } = replicaReads
+  const bars = ratios.map((one) =>
+    one === null ? ' ' : sparks[Math.round(one * (sparks.length - 1))],
+  )
+  return [
+    { text: `Reads at replicas: ${formatPercent(ratio === null ? null : 100 * ratio)} ` },
+    { text: bars.join('').trimStart(), style: 'cyan' },
+    { text: stay === null ? '' : `  Others: ${visible(stay.reason)}` },
   ]
 }
 

@@ -43,7 +43,15 @@ export interface TopRates {
 
 export interface TopSnapshot extends Pick<
   NodeStatusView,
-  'name' | 'version' | 'build' | 'uptimeMs' | 'http' | 'members' | 'quorum' | 'partition'
+  | 'name'
+  | 'version'
+  | 'build'
+  | 'uptimeMs'
+  | 'http'
+  | 'members'
+  | 'quorum'
+  | 'partition'
+  | 'replicaReads'
 > {
   readonly atWallMs: number
   /** The first snapshot has no rates. */
@@ -75,6 +83,7 @@ export function toSnapshot(sample: TopSample, before: TopSample | null): TopSnap
     members: status.members,
     quorum,
     partition,
+    ...(status.replicaReads && { replicaReads: status.replicaReads }),
     rates: before === null ? null : ratesBetween(before, sample),
     attention: attentionTo(status, nodes),
     nodes: [...nodes, ...serverRows(status.listedServers).map(serverNode)],

@@ -6,23 +6,38 @@
  * - `NAME shown`: which position covers all that the copy has shown to reads?
  * - `NAME next-transaction`: which ID would the primary assign next? It stands in for the LSN.
  * - `NAME SYSTEM/TIMELINE/LSN`: does the copy have this position, or get it within a moment?
+ *   The response is `unsent` if it lacks an asynchronous commit that the primary has not sent.
+ * - `NAME commits:POSITION:REPLAYED:ENDED`: which commits may a replica lack that has replayed the
+ *   LSN, and at which all transactions below the ID have ended? The response is
+ *   `FLUSHED:slow:ID,…`, or with `soon` for a primary that flushes often.
  *
- * The response is `SYSTEM/TIMELINE/LSN`. If there is none, it is empty for the first request and
+ * Any other response is `SYSTEM/TIMELINE/LSN`. If there is none, it is empty for the first request and
  * `-` for the others. An older node leaves a request that it does not know empty.
  */
-import { readPosition } from '../../../query-protocol/core/position.ts'
+import {
+  type CommitQuestion,
+  type Commits,
+  idsIn,
+} from '../../../engines/postgres/commits/recent-commits.ts'
+import {
+  parseLsn,
+  readPosition,
+  writeLsn,
+  writePosition,
+} from '../../../query-protocol/core/position.ts'
 import { databaseNameForm } from '../../../base/name-forms.ts'
 
 export const POSITION_PROTOCOL = '/reedbase/position/1.0'
 /** The same questions as requests of the product, which need no new stream each. */
 export const POSITION_TYPE = 'reedbase.position'
 /** Maximum size of a request and of a response. */
-export const POSITION_BYTES_MAX = 128
+export const POSITION_BYTES_MAX = 4_096
 export const COMMITTED = 'committed'
 export const SHOWN = 'shown'
 /** Asks for the ID that a PostgreSQL primary would give its next transaction. */
 export const NEXT_TRANSACTION = 'next-transaction'
 export const NO_POSITION = '-'
+export const UNSENT = 'unsent'
 
 export interface PositionRequest {
   readonly database: string
@@ -40,10 +55,35 @@ export function decodePositionRequest(bytes: Uint8Array): PositionRequest | null
   const isKnown =
     about === null ||
     [COMMITTED, SHOWN, NEXT_TRANSACTION].includes(about) ||
-    readPosition(about) !== null
+    readPosition(about) !== null ||
+    decodeCommitQuestion(about) !== null
   return databaseNameForm.test(database) && isKnown && rest.length === 0
     ? { database, about }
     : null
+}
+
+export function encodeCommitQuestion({ wanted, replayed, endedBelow }: CommitQuestion): string {
+  return `commits:${writePosition(wanted)}:${writeLsn(replayed)}:${endedBelow}`
+}
+
+export function decodeCommitQuestion(about: string): CommitQuestion | null {
+  const [, position = '', lsn = '', id = ''] =
+    /^commits:([^:]+):([^:]+):(\d{1,18})$/.exec(about) ?? []
+  const [wanted, replayed] = [readPosition(position), parseLsn(lsn)]
+  return wanted === null || replayed === null ? null : { wanted, replayed, endedBelow: BigInt(id) }
+}
+
+export function encodeCommits(commits: Commits | null): string {
+  if (commits === null) return NO_POSITION
+  return `${writeLsn(commits.flushed)}:${commits.isSlowToFlush ? 'slow' : 'soon'}:${commits.ids.join()}`
+}
+
+export function decodeCommits(bytes: Uint8Array): Commits | null {
+  const text = Buffer.from(bytes).toString('latin1')
+  const [, lsn = '', pace, ids = ''] =
+    /^([^:]+):(slow|soon):(\d{1,18}(?:,\d{1,18})*)?$/.exec(text) ?? []
+  const flushed = parseLsn(lsn)
+  return flushed === null ? null : { ids: idsIn(ids), flushed, isSlowToFlush: pace === 'slow' }
 }
 
 /** Null for an empty or malformed response. */

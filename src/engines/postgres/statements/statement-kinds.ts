@@ -21,6 +21,10 @@ export interface StatementKind {
   readonly server: 'any' | 'own' | 'primary'
   /** A replica would not refuse it, but grant a lock of its own, or tie the session to itself. */
   readonly isGrantedByReplica?: true
+  /** A replica has lately refused it. */
+  readonly isRefused?: true
+  /** The relay knows which prepared statement it removes, so that any server can follow. */
+  readonly deallocates?: true
   /** A BEGIN whose block may write, but can read at a replica until it does. */
   readonly isPlainBegin?: true
   /** The query only calls `set_config(…, true)`, and may have parameters (local-config.ts). */

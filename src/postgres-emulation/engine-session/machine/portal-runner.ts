@@ -2,6 +2,7 @@
 import { replaceParameters } from '../../../sql/parameters.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import type { RowColumn } from '../../../postgres-protocol/wire/server-messages.ts'
+import { AFTER } from '../../../postgres-protocol/settings/mesh-settings.ts'
 import type { SettingAnswer } from '../../../postgres-protocol/settings/session-settings.ts'
 import type { QueryCommand } from '../statements/commands.ts'
 import { copy } from './copy.ts'
@@ -12,7 +13,7 @@ import { runCommand } from './session-commands.ts'
 import type { SessionState } from './session-state.ts'
 import { cannotRunAgain, columnsOf, runQuery, sendRows } from './statement-runner.ts'
 import { TextRows } from './text-rows.ts'
-import type { Steps } from './work.ts'
+import { perform, type Steps } from './work.ts'
 
 /** Stands for a SHOW that the engine answers, such as DuckDB's SHOW TABLES. */
 const SHOW_QUERY: QueryCommand = {
@@ -67,6 +68,7 @@ export function* runPortal(state: SessionState, portal: Portal, rowsMax: number)
     case 'query':
     case 'setting': {
       const answer = settingAnswer(state, portal)
+      if (answer !== null && statement.sql.toLowerCase().includes(AFTER)) yield* takeAfter(state)
       if (answer !== null) yield* sendAnswer(state, portal, answer, rowsMax)
       else {
         const query = command.kind === 'query' ? command : SHOW_QUERY
@@ -87,6 +89,16 @@ export function* runPortal(state: SessionState, portal: Portal, rowsMax: number)
   }
 }
 
+/** A position that is refused does not stay in force. @throws SessionError, MeshError */
+function* takeAfter({ settings }: SessionState): Steps<void> {
+  try {
+    yield* perform({ kind: 'take-after' })
+  } catch (error) {
+    settings.set(AFTER, '')
+    throw error
+  }
+}
+
 /** Runs a statement about settings once. Null for other statements. @throws SettingError */
 function settingAnswer(state: SessionState, portal: Portal): SettingAnswer | null {
   if (portal.answer !== undefined) return portal.answer
@@ -103,7 +115,7 @@ function withPathValues(sql: string, { parameters }: Portal): string {
     const value = parameters[Number(number) - 1]
     return typeof value === 'string' || typeof value === 'boolean' ? sqlString(String(value)) : '?'
   })
-  return /'search_path'/i.test(written) ? written : sql
+  return /'(?:search_path|reedbase\.after)'/i.test(written) ? written : sql
 }
 
 function* sendAnswer(

@@ -71,6 +71,8 @@ export type Work =
   | { readonly kind: 'rollback' }
   /** Takes an advisory lock that the session does not have yet. */
   | { readonly kind: 'lock'; readonly lock: Lock; readonly mayWait: boolean }
+  /** Checks a new value of `reedbase.after`, and holds the session's reads to it. */
+  | { readonly kind: 'take-after' }
   | { readonly kind: 'discard-sequences' }
   | { readonly kind: 'has-temporary' }
   | { readonly kind: 'discard-temporary' }
@@ -99,6 +101,7 @@ export interface WorkResults {
   /** Whether the lock was granted. */
   readonly lock: boolean
   readonly unlock: null
+  readonly 'take-after': null
   readonly 'discard-sequences': null
   /** Whether the session has temporary tables. */
   readonly 'has-temporary': boolean

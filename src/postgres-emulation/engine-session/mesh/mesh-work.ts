@@ -29,6 +29,7 @@ import type { RunQuery } from '../../encoding/copy/run-query.ts'
 import type { CopyStatement } from '../../encoding/copy/copy-statement.ts'
 import { typeOfField, withJsonb } from '../../encoding/types.ts'
 import type { EmulationDeps } from '../../inspection.ts'
+import { AFTER, uncommittedPosition } from '../../../postgres-protocol/settings/mesh-settings.ts'
 import type { SessionSettings } from '../../../postgres-protocol/settings/session-settings.ts'
 import type { Description, Opened, Work, WorkResults } from '../machine/work.ts'
 import { TemporaryTables } from '../../temporary-tables/temporary-tables.ts'
@@ -156,6 +157,9 @@ export class MeshWork {
         if (hasChangedTables) await this.#temporary.releaseIfEmpty()
         return null
       }
+      case 'take-after':
+        await this.#takeAfter()
+        return null
       case 'discard-sequences':
         this.#planner.sequences.discard()
         return null
@@ -170,6 +174,20 @@ export class MeshWork {
         await this.#locks.unlock(work.locks)
         return null
     }
+  }
+
+  /** The value of `reedbase.position`. @throws SettingError */
+  get position(): string {
+    if (this.#schema !== null) throw uncommittedPosition()
+    return this.#requests.position
+  }
+
+  async #takeAfter(): Promise<void> {
+    if (!this.#requests.hasNewAfter) return
+    // A read-only transaction stays on the state with which it has begun.
+    if (this.#transaction !== null && this.#schema === null)
+      throw new SessionError('25001', `${AFTER} must be set before the transaction's first query`)
+    await this.#requests.takeAfter()
   }
 
   /** Cancels the running statement. */

@@ -2,6 +2,7 @@
 import { TEMPORARY_MARK } from '../../../sql/hidden-schemas.ts'
 import { toRequest } from '../../../client/request.ts'
 import { SessionPositions } from '../../../client/session-positions.ts'
+import { checkCarried } from '../../../databases/copies/carried-position.ts'
 import { readOnlyTransactionError } from '../../../engines/engine-errors.ts'
 import { isWriteForbidden } from '../../../query-protocol/core/client-rights.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
@@ -12,10 +13,14 @@ import type { EmulationDeps } from '../../inspection.ts'
 import type { SessionSettings } from '../../../postgres-protocol/settings/session-settings.ts'
 import { engineZone } from '../../engine-zone.ts'
 
+const SESSION = 'own'
+
 export class SessionRequests {
   readonly #deps: EmulationDeps
   readonly #settings: SessionSettings
   readonly #positions = new SessionPositions()
+  /** The last value of `reedbase.after` that has been taken. */
+  #after = ''
 
   constructor(deps: EmulationDeps, settings: SessionSettings) {
     this.#deps = deps
@@ -28,11 +33,29 @@ export class SessionRequests {
     signal: AbortSignal,
     rights = this.#deps.rights,
   ): Promise<QueryResponse> => {
+    if (this.hasNewAfter) return this.takeAfter().then(() => this.send(request, signal, rights))
     const { inspection } = this.#deps
     const { isReplicated } = inspection.postgresServers.ownerOf(request.database)
     const send = (asked: QueryRequest): Promise<QueryResponse> =>
       inspection.query(asked, signal, rights)
-    return isReplicated ? this.#positions.send(request, send, 'own') : send(request)
+    return isReplicated ? this.#positions.send(request, send, SESSION) : send(request)
+  }
+
+  get position(): string {
+    return this.#positions.of(this.#deps.login.database, SESSION)
+  }
+
+  get hasNewAfter(): boolean {
+    const { after } = this.#settings
+    return after !== '' && after !== this.#after
+  }
+
+  /** Lets all later reads see the position in `reedbase.after`. @throws MeshError */
+  async takeAfter(): Promise<void> {
+    const [{ inspection, login }, { after }] = [this.#deps, this.#settings]
+    const position = await checkCarried(inspection.postgresServers.ownerOf(login.database), after)
+    this.#positions.raise(login.database, SESSION, position)
+    this.#after = after
   }
 
   /**

@@ -14,7 +14,7 @@ import { estimate, measuredOf } from './estimate/estimate.ts'
 import { explainCandidates, measuredLatencyMs } from './explain-candidates.ts'
 import { byPrice, pricerOf, type Pricing } from './price/cheapest.ts'
 import { hasPrices } from './prices.ts'
-import type { StayReason } from './stay-reasons.ts'
+import { type StayReason, stayText } from './stay-reasons.ts'
 import type { AnswerEstimate, Decision, Explanation } from './types.ts'
 import { whyStays } from './why-stays.ts'
 
@@ -40,10 +40,14 @@ export function planRoute(input: PlanInput): Plan {
   const choice = choose(input)
   const { chain, otherwise, isRelief = false, lastResort = null } = choice
   const { local, level = 'eventual' } = input
-  const explanation = explain(input, choice)
   const [first] = chain
   const isRefused = first === undefined && isRefusal(otherwise)
   const stay = isRefused ? null : whyStays(first ?? local, input)
+  const isListed = local.listsServers === true && first !== undefined
+  const explanation = explain(
+    input,
+    isListed ? { ...choice, cause: causeAmongServers(input, stay) } : choice,
+  )
   const isSplit =
     first !== undefined || isRefused || local.role !== 'primary' || choice.mayLeave === true
   if (first !== undefined)
@@ -74,6 +78,12 @@ function choose(input: PlanInput): Choice {
   const usual = byHealth(input)
   if (usual.chain.length === 0 && isRefusal(usual.otherwise)) return usual
   return (input.pricing && byPrice(usual, input, input.pricing)) ?? usual
+}
+
+/** That a node which lists its servers has no copy is the same for each query, and says nothing. */
+function causeAmongServers({ request }: PlanInput, stay: StayReason | null): string {
+  if (request.access === 'write') return `Writes to ${request.database} go to its primary`
+  return stay === null ? 'A replica may answer the read' : stayText(stay)
 }
 
 function explain(input: PlanInput, choice: Choice): Explanation {

@@ -13,6 +13,11 @@ export const STAY_REASONS = {
     nextStep:
       'Reduce the lag of the replicas, or accept older data outside transactions with max-staleness.',
   },
+  'async-commit': {
+    reason: 'a writer has synchronous_commit = off, and the primary had not sent its last commit',
+    nextStep:
+      'Set wal_writer_delay = 10ms at the primary, or give that writer synchronous_commit = local.',
+  },
   'no-positions': {
     reason:
       'the servers report no WAL positions, as on Aurora, so no replica can show that it is current',
@@ -42,19 +47,32 @@ export const STAY_REASONS = {
     reason: 'the transaction read now(), which must keep its value',
     nextStep: 'Pass the time as a parameter, or use BEGIN READ ONLY.',
   },
+  'hidden-clock': {
+    reason:
+      'the read-only transaction read now() in a view, policy or function, and may do so again',
+    nextStep: 'Use statement_timestamp() there, or give each such read a transaction of its own.',
+  },
+  'fetch-size': {
+    reason: 'the read may have had more rows than its fetch size, and a cursor cannot move',
+    nextStep:
+      'Use LIMIT or a larger fetch size, or BEGIN READ ONLY with the hint prefer-remote, which stays at its replica.',
+  },
+  refused: {
+    reason: 'a replica had lately refused the statement',
+    nextStep: 'Declare functions that write as VOLATILE. Other refused reads are tried again.',
+  },
   'volatile-function': {
     reason: 'the statement or its transaction called a volatile function',
     nextStep: 'Declare functions that only read as STABLE.',
   },
   'needs-server': {
     reason: 'it asked about the server itself, or used a cursor, a sequence or an unlogged table',
-    nextStep:
-      'Keep such statements out of transactions with other reads. A fetch size opens a cursor.',
+    nextStep: 'Keep such statements out of transactions with other reads.',
   },
   'long-read': {
     reason: 'the read was long or large, and its replica might have cancelled it',
     nextStep:
-      'Set hot_standby_feedback = on at the replicas. The primary then keeps dead rows while such reads run.',
+      'Set hot_standby_feedback = on at the replicas, and vacuum_truncate = off for the tables. The primary then keeps dead rows while such reads run.',
   },
   'known-process': {
     reason: 'the session had asked for pg_backend_pid(), and may be cancelled by that number',
@@ -72,3 +90,7 @@ export const STAY_REASONS = {
 } as const
 
 export type StayReason = keyof typeof STAY_REASONS
+
+export function stayText(stay: StayReason): string {
+  return `The read stays at the primary: ${STAY_REASONS[stay].reason}`
+}

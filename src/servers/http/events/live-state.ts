@@ -14,7 +14,7 @@ import type {
   LiveStateView,
 } from '../../../monitoring/live-views.ts'
 import type { QueryRecord } from '../../../queries/log/views.ts'
-import type { TableDifferenceView } from '../../../databases/views.ts'
+import type { ReplicaReadsView, TableDifferenceView } from '../../../databases/views.ts'
 import { MESH_DATABASE } from '../../../base/name-forms.ts'
 import type { AlertsSource } from '../../../monitoring/alerts/alerts.ts'
 import { isExpected } from '../../../mesh/membership/core/members/member-table.ts'
@@ -30,7 +30,15 @@ const historyPointsMax = 90
 
 export type LiveInspection = Pick<
   HttpInspection,
-  'peerId' | 'clock' | 'members' | 'differences' | 'status' | 'load' | 'observe' | 'distances'
+  | 'peerId'
+  | 'clock'
+  | 'members'
+  | 'differences'
+  | 'status'
+  | 'load'
+  | 'observe'
+  | 'distances'
+  | 'replicaReads'
 >
 
 export class LiveState {
@@ -79,7 +87,7 @@ export class LiveState {
       atWallMs: Math.round(clock.wallMs()),
       cpuPercent: Math.round(cpuPercent),
       memoryPercent: Math.round(memoryPercent),
-      rates: this.#rates.view(nowMs),
+      rates: { ...this.#rates.view(nowMs), ...shareOf(this.#inspection.replicaReads?.()) },
     })
   }
 
@@ -96,7 +104,9 @@ export class LiveState {
       restart = null,
       coordination = null,
       listedServers,
+      replicaReads,
     } = status()
+    const stay = replicaReads?.stay
     const servers = serverRows(listedServers).map(
       ({ name, state, status, latencyMs, inFlight, databases }) => ({
         name,
@@ -122,7 +132,7 @@ export class LiveState {
       members: all.map((member) => liveMember(member, all, found, votes.get(member.record.peerId))),
       ...(servers.length > 0 && { servers }),
       distances: this.#distances(nowMs, all),
-      rates: this.#rates.view(nowMs),
+      rates: { ...this.#rates.view(nowMs), ...shareOf(replicaReads), ...(stay && { stay }) },
       alerts: this.#alerts.list(),
       partition:
         partition === null
@@ -161,6 +171,13 @@ export class LiveState {
     }
     return distances
   }
+}
+
+function shareOf(
+  reads: ReplicaReadsView | null | undefined,
+): Pick<LiveRatesView, 'replicaPercent'> {
+  if (reads === null || reads === undefined) return {}
+  return { replicaPercent: reads.ratio === null ? null : Math.round(100 * reads.ratio) }
 }
 
 function liveRestart({

@@ -5,13 +5,19 @@ import { VirtualClock } from '../../../support/clock.ts'
 
 function open() {
   const clock = new VirtualClock()
-  const servers = { lagMs: 0, answerMs: 0, isWritten: true, questions: 0 }
+  const servers = { lagMs: 0, answerMs: 0, isWritten: true, questions: 0, isProved: false }
+  const replayed = new Set<string>()
   const lastPosition = () => (servers.isWritten ? String(clock.nowMs()) : 'last')
   const waits = new LagWaits({
     lastPosition,
     required: () => Promise.resolve(`position ${++servers.questions}`),
-    lacks: () => pause(clock, servers.answerMs).then(() => servers.lagMs > 0),
-    reaches: () => pause(clock, Math.min(100, servers.lagMs)).then(() => servers.lagMs <= 100),
+    lacks: (_, position) =>
+      pause(clock, servers.answerMs).then(() => servers.lagMs > 0 && !replayed.has(position)),
+    reaches: async (_, position) => {
+      await pause(clock, Math.min(100, servers.lagMs))
+      if (servers.lagMs <= 100 && !servers.isProved) replayed.add(position)
+      return servers.lagMs <= 100
+    },
     clock,
   })
   const after = async (forMs: number, change: Partial<typeof servers> = {}) => {
@@ -24,6 +30,10 @@ function open() {
   }
   return { after, servers, clock, waits }
 }
+
+it('takes the time of a proof for no lag', async () => {
+  expect(await open().after(2_000, { lagMs: 5, isProved: true })).toBe(0)
+})
 
 it('notices a lag within half a second, and its end within about one', async () => {
   const { after } = open()

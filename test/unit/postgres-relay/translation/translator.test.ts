@@ -237,10 +237,21 @@ describe('DEALLOCATE and DISCARD', () => {
     session.attach(newLink())
     expect(session.client('Q DEALLOCATE a')).toEqual(['P a SELECT 1', 'S', 'Q DEALLOCATE a'])
     expect(session.server('1', 'Z I', 'C DEALLOCATE', 'Z I')).toEqual(['C DEALLOCATE', 'Z I'])
+    expect(session.next()).toEqual([])
+    session.attach(newLink())
+    expect(session.client('B a', 'S')).toEqual(['B a', 'S'])
+  })
+
+  it('the server is asked if a pipeline leaves in doubt which DEALLOCATE has run', () => {
+    const session = attached()
+    session.client('P a SELECT 1', 'P b SELECT 2', 'S')
+    session.server('1', '1', 'Z I')
+    session.client('Q DEALLOCATE a', 'Q DEALLOCATE b')
+    session.server('C DEALLOCATE', 'Z I', 'C DEALLOCATE', 'Z I')
     expect(session.next()[0]).toContain('pg_prepared_statements')
     expect(session.answerState({})).toEqual([])
     session.attach(newLink())
-    expect(session.client('B a', 'S')).toEqual(['B a', 'S'])
+    expect(session.client('B a', 'B b', 'S')).toEqual(['B a', 'B b', 'S'])
   })
 
   it('DEALLOCATE by the extended protocol finds it, too', () => {

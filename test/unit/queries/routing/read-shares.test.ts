@@ -7,6 +7,7 @@ function setUp() {
   const shares = new ReadShares({
     clock: { nowMs: () => time.ms },
     nameOf: (peerId) => peerId.toLowerCase(),
+    isReplica: (database, peerId) => (database === 'files' ? null : peerId === 'B'),
   })
   return { time, shares }
 }
@@ -27,6 +28,22 @@ it('gives the shares of servers and reasons of each database, the largest first'
   ])
 })
 
+it('gives the share at replicas over time, and the main reason of the latest others', () => {
+  const { time, shares } = setUp()
+  shares.count('files', 'A', 'has-room')
+  expect(shares.overview()).toBeNull()
+  for (let read = 0; read < 9; read++) shares.count('shop', 'A', 'hint')
+  time.ms = 45_000
+  for (const stay of ['clock', 'clock', 'hint'] as const) shares.count('shop', 'A', stay)
+  shares.count('blog', 'B', null)
+  const { ratio, stay, ratios } = shares.overview()!
+  expect([ratio, stay?.code, ratios.slice(-5)]).toEqual([
+    0.25,
+    'clock',
+    [null, 0, null, null, 0.25],
+  ])
+})
+
 it('forgets reads after five minutes, and keeps their totals', () => {
   const { time, shares } = setUp()
   const seen = [0, 1, 2, 3, 4, 5, 6, 9, 60].map((minute) => {
@@ -38,7 +55,12 @@ it('forgets reads after five minutes, and keeps their totals', () => {
   time.ms += 300_000
   expect(shares.recent('shop')).toBeNull()
   expect(shares.totals()).toEqual([
-    { database: 'shop', servers: new Map([['a', 9]]), stays: new Map([['hint', 9]]) },
+    {
+      database: 'shop',
+      atReplicas: 0,
+      servers: new Map([['a', 9]]),
+      stays: new Map([['hint', 9]]),
+    },
   ])
 })
 

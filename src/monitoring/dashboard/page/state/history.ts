@@ -62,6 +62,7 @@ export class History {
   #first = 0
   readonly #members = new Map<string, MemberHistory>()
   readonly #rates = rateLines.map((line) => ({ ...line, seen: emptySlots() }))
+  readonly #replicaPercent = emptySlots()
   #own: readonly LivePointView[] = []
   #roundTrips: ReadonlyMap<string, readonly PastRoundTrip[]> = new Map()
   /** Spreads are computed once per reading, because sorting for each drawing is too slow. */
@@ -98,6 +99,7 @@ export class History {
         this.#spreads[reading][name][slot] = spread[name] ?? Number.NaN
     }
     for (const { name, seen } of this.#rates) seen[slot] = rates[name]
+    this.#replicaPercent[slot] = rates.replicaPercent ?? Number.NaN
   }
 
   /** Fills the time before the page opened, and gaps while it was disconnected. */
@@ -124,6 +126,15 @@ export class History {
         before: own.map(({ rates }) => rates[name]),
       })),
     )
+  }
+
+  /** Returns the share of reads that replicas have answered. */
+  replicaReads(): Lines {
+    const own = this.#recordedOwn()
+    const before = own.map(({ rates }) => rates.replicaPercent ?? null)
+    return this.#lines(own.map(secondsOf), [
+      { label: 'At replicas', seen: this.#replicaPercent, before },
+    ])
   }
 
   /**

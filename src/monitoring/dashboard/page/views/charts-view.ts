@@ -62,6 +62,17 @@ const kinds: readonly ChartKind[] = [
     lines: (history) => history.rates(),
     gap: () => '',
   },
+  {
+    id: 'chart-replicas',
+    metric: 'replica-reads',
+    title: 'Reads at replicas',
+    format: formatPercent,
+    axis: (percent) => `${percent} %`,
+    highest: 100,
+    styles: new LineStyles(),
+    lines: (history) => history.replicaReads(),
+    gap: () => '',
+  },
 ]
 
 /** Shortest time between drawings; a wide span waits until its lines move by a pixel. */
@@ -180,10 +191,18 @@ class ChartsView {
     const member = this.#state?.live?.members.find(({ peerId }) => peerId === this.#selected)
     for (const { kind, chart } of this.#charts) {
       // The rates are those of the local node's clients, so they say nothing about a peer.
-      const isHidden = kind.metric === 'queries' && member?.isLocal === false
+      const isOfClients = kind.metric === 'queries' || kind.metric === 'replica-reads'
+      const isHidden =
+        (isOfClients && member?.isLocal === false) ||
+        (kind.metric === 'replica-reads' && !this.#hasReplicaReads)
       byId(kind.id).hidden = isHidden
       if (!isHidden) chart.draw(this.#contentOf(kind, member))
     }
+  }
+
+  get #hasReplicaReads(): boolean {
+    const recorded = this.#recorded.get('replica-reads')?.lines[0]?.values ?? []
+    return this.#state?.live?.rates.replicaPercent !== undefined || recorded.some(Boolean)
   }
 
   /** `member` is the node whose page is open. */

@@ -7,6 +7,7 @@ import {
   freshnessOf,
 } from '../state/dashboard-state.ts'
 import { listedServersOf } from '../state/database-copies.ts'
+import type { LiveRatesView } from '../../../live-views.ts'
 import type { View } from '../state/store.ts'
 import { byId, element, setAttribute, setText } from './elements.ts'
 import {
@@ -40,6 +41,7 @@ export function createHeaderView(): View {
     if (isNew) {
       setAttribute(document.body, 'data-freshness', freshness.kind)
       drawNode(state)
+      drawStay(state)
       drawFigures(figuresOf(state), freshness)
     }
     if (isNew || alerts !== before.alerts) drawPills(state, freshness)
@@ -79,11 +81,7 @@ function figuresOf(state: DashboardState): Figure[] {
       'Alerts',
     ].map((label) => ({ label, value: UNKNOWN, detail: ' ' }))
   const { up, known, medianMs, farthestMs, attention } = overviewOf(withServers(live))
-  const {
-    queriesPerSecond: all,
-    forwardedPerSecond: forwarded,
-    failedPerSecond: failed,
-  } = live.rates
+  const { queriesPerSecond: all, failedPerSecond: failed } = live.rates
   const local = localMember(state)
   const firing = alerts.filter((alert) => alert.state === 'firing' && !alert.isDrill).length
   return [
@@ -99,11 +97,7 @@ function figuresOf(state: DashboardState): Figure[] {
       detail: medianMs === null ? 'no peer measured' : `farthest ${formatMs(farthestMs)}`,
     },
     { label: 'Queries', value: `${formatRate(all)} /s`, detail: 'from clients here' },
-    {
-      label: 'Forwarded',
-      value: formatPercent(all === 0 ? 0 : (forwarded / all) * 100),
-      detail: `${formatRate(forwarded)} /s`,
-    },
+    shareFigure(live.rates),
     {
       label: 'Failed',
       value: `${formatRate(failed)} /s`,
@@ -128,23 +122,53 @@ function figuresOf(state: DashboardState): Figure[] {
   ]
 }
 
+/** A node that lists its servers forwards everything, so that share would say nothing. */
+function shareFigure(rates: LiveRatesView): Figure {
+  const { queriesPerSecond: all, forwardedPerSecond: forwarded, replicaPercent, stay } = rates
+  if (replicaPercent === undefined)
+    return {
+      label: 'Forwarded',
+      value: formatPercent(all === 0 ? 0 : (forwarded / all) * 100),
+      detail: `${formatRate(forwarded)} /s`,
+    }
+  const detail =
+    replicaPercent === null
+      ? 'no reads lately'
+      : stay
+        ? 'the rest at the primary'
+        : 'none at the primary'
+  return { label: 'Reads at replicas', value: formatPercent(replicaPercent), detail }
+}
+
+function drawStay({ live }: DashboardState): void {
+  const stay = live?.rates.stay
+  const note = byId('stay-note')
+  note.hidden = live?.rates.replicaPercent === undefined
+  setText(
+    note,
+    stay
+      ? `Most reads at the primary ran there because ${stay.reason}. ${stay.nextStep}`
+      : 'No read has run at the primary lately.',
+  )
+}
+
 /** Figures of a lost connection show their time instead of details, and no warnings. */
 function createFigures(overview: HTMLElement): (figures: Figure[], freshness: Freshness) => void {
-  const cells = new Map<string, readonly [cell: HTMLElement, ...texts: HTMLElement[]]>()
-  const addCell = (label: string): readonly [HTMLElement, HTMLElement, HTMLElement] => {
-    const value = element('dd', { class: 'figure-value' })
-    const detail = element('dd', { class: 'figure-detail' })
-    const cell = element('div', { class: 'figure' }, element('dt', {}, label), value, detail)
-    overview.append(cell)
-    cells.set(label, [cell, value, detail])
-    return [cell, value, detail]
+  const cells: Array<readonly [cell: HTMLElement, ...texts: HTMLElement[]]> = []
+  const createCell = (): (typeof cells)[number] => {
+    const texts = [
+      element('dt'),
+      element('dd', { class: 'figure-value' }),
+      element('dd', { class: 'figure-detail' }),
+    ]
+    return [overview.appendChild(element('div', { class: 'figure' }, ...texts)), ...texts]
   }
   return (figures, freshness) => {
     const isOld = freshness.kind === 'old'
-    for (const { label, value, detail, weight = 'plain' } of figures) {
-      const [cell, ...texts] = cells.get(label) ?? addCell(label)
+    for (const [at, { label, value, detail, weight = 'plain' }] of figures.entries()) {
+      const [cell, ...texts] = (cells[at] ??= createCell())
       setAttribute(cell, 'data-weight', isOld ? 'plain' : weight)
-      const shown = [value, isOld ? `at ${formatClock(freshness.atWallMs)}` : detail]
+      const shown = [label, value, isOld ? `at ${formatClock(freshness.atWallMs)}` : detail]
       for (const [index, text] of texts.entries()) setText(text, shown[index] ?? '')
     }
   }

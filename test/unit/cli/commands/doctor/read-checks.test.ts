@@ -12,6 +12,6 @@ it.each([
     shares.count('shop', 'db1', null)
     if (read < short) shares.countShortThroughPeer('shop')
   }
-  const findings = tunnelFindings([{ database: 'shop', reads: shares.recent('shop') ?? undefined }])
+  const findings = tunnelFindings([{ database: 'shop', reads: shares.recent('shop')! }])
   expect(findings.map(({ text, remedy }) => `${text} ${remedy}`)).toEqual(expected)
 })

@@ -54,6 +54,16 @@ describe('the judge of parity', () => {
     expect(judge(day(change)).violations).toHaveLength(1)
   })
 
+  it('fails a window in which reads stay, however many others move', () => {
+    const reads = Array.from({ length: 100 }, (_, at) => ({
+      fromMs: 400 * at,
+      toMs: 400 * at,
+      hasMoved: at < 75,
+    }))
+    const { violations } = judge(day({ direct: run(...reads), relayed: run(...reads) }))
+    expect(violations).toEqual(['all from 30 s: only 0 of 25 moved'])
+  })
+
   it('counts reads only while a replica is well', () => {
     expect(judge(day({ faults: [STALL] })).shortReads.of).toBe(1)
     expect(judge(day({ faults: [STALL, { ...STALL, replica: 1 }] })).shortReads.of).toBe(0)
