@@ -554,7 +554,7 @@ paths:
               '`latency`: round trips to the peers. `cpu`: CPU load of this node and its peers.
               `queries`: queries from clients of this node, those it forwarded, and all that failed
               here.',
-            schema: { enum: [latency, cpu, queries], default: latency },
+            schema: { enum: [latency, cpu, queries, replica-reads], default: latency },
           }
         - {
             name: from,
@@ -1780,6 +1780,9 @@ components:
               peerId: { type: string }
               reads: { type: integer }
               ratio: { type: number }
+        shortThroughPeers:
+          type: integer
+          description: Short reads of PostgreSQL clients that reached their server through a peer.
         questionMs:
           type: number
           description: Present if reads have waited this long for the position of a far primary.
@@ -2147,13 +2150,19 @@ components:
           queriesPerSecond: { type: number },
           forwardedPerSecond: { type: number },
           failedPerSecond: { type: number },
+          replicaPercent:
+            {
+              type: [number, 'null'],
+              description: The share of the reads of the last 15 to 30 s at replicas.,
+            },
+          stay: { type: object, description: The main reason of the other reads. },
         }
       additionalProperties: false
     History:
       type: object
       required: [metric, unit, fromWallMs, stepMs, lines, problem]
       properties:
-        metric: { enum: [latency, cpu, queries] }
+        metric: { enum: [latency, cpu, queries, replica-reads] }
         unit: { enum: [ms, percent, per second] }
         fromWallMs: { type: integer, description: Start of the first step. }
         stepMs: { type: integer }

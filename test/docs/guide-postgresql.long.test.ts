@@ -20,7 +20,8 @@ const lines = [
   ...(await guideBlocks('docs/guides/postgresql.md')),
   ...(await guideBlocks('docs/guides/consistency.md')),
 ].flatMap(({ script }) => script.trimEnd().replace('mesh@', 'watcher@').split('\n'))
-const [startListing = '', load = '', showReads = '', start = '', ...commands] = lines
+const [startListing = '', load = '', showReads = '', start = '', startJoined = '', ...commands] =
+  lines
 const TENANTS = `CREATE ROLE app LOGIN PASSWORD 'own';
   CREATE TABLE letters AS SELECT unnest('{app,other}'::text[]) AS tenant;
   ALTER TABLE letters ENABLE ROW LEVEL SECURITY;
@@ -148,6 +149,20 @@ describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
     expect(stdout).toContain('Ada')
     const shown = (await app.rdb(['db:nodes', 'users'])).stdout
     for (const host of hosts) expect(shown).toContain(host)
+  })
+
+  it("a node that joins has the load of a listed server's host", async () => {
+    expect(startJoined.replace(' --seed pg1:7400', '')).toBe(startListing)
+    const database = (/--db '(\S+)'/.exec(startJoined)?.[1] ?? '')
+      .replace('pg1,pg2,pg3', `127.0.0.1:${server.port}`)
+      .replace('/etc/reedbase/pgpass', join(mesh.folder, 'pgpass'))
+    const seeds = (await node.ready()).tcpMultiaddrs.slice(0, 1)
+    const app = await mesh.start('joined', { seeds, databaseArgs: ['--db', database] })
+    await app.ready()
+    await node.drill(77, 10)
+    await until('its load', async () =>
+      /77\s?%/.test((await app.rdb(['db:nodes', 'users'])).stdout),
+    )
   })
 
   it('the log and doctor name a role that is ignored without roles=server', async () => {
