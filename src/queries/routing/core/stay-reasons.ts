@@ -36,7 +36,7 @@ export const STAY_REASONS = {
     nextStep: 'Read before the first write, or outside the transaction.',
   },
   'writing-session': {
-    reason: "the session's last transactions wrote before their reads had paid for a move",
+    reason: "the session's last transactions wrote or read now() before a move had paid off",
     nextStep: 'Begin transactions that only read with BEGIN READ ONLY.',
   },
   'transaction-mode': {
