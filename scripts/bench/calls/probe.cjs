@@ -1,8 +1,8 @@
 // Loaded into each process of a node. It counts the calls of all functions on the main thread, and
 // gives a connection to its socket the counts since the last one.
-const { Session } = require('node:inspector')
-const { createServer } = require('node:net')
-const { isMainThread } = require('node:worker_threads')
+const { Session } = process.getBuiltinModule('node:inspector')
+const { createServer } = process.getBuiltinModule('node:net')
+const { isMainThread } = process.getBuiltinModule('node:worker_threads')
 
 if (isMainThread) {
   const session = new Session()

@@ -4,7 +4,9 @@ import { ITEMS } from './site.ts'
 
 const SECONDS = 1
 
-/** Returns a function that measures the reads a second, with a prepared statement for each client. */
+/**
+ * Returns a function that measures the reads a second, with a prepared statement for each client.
+ */
 export async function startBareReads(
   cleanUp: AsyncDisposableStack,
 ): Promise<(clients: number) => Promise<number>> {

@@ -20,8 +20,8 @@ const SHOWN = /^ SELECT E'[^']*'::pg_catalog\.text AS "(reedbase\.\w+)"(?=;|$)/
 
 /**
  * Applies one statement about `reedbase.…`, and returns its text for the server; null for any other
- * statement. `bind` is the message with its parameters. `refuse` takes the error of a call that sets
- * a malformed position, which must not pass in silence.
+ * statement. `bind` is the message with its parameters. `refuse` takes the error of a call that
+ * sets a malformed position, which must not pass in silence.
  */
 export function applyStatement(
   sql: string,

@@ -127,7 +127,7 @@ export class SessionConsistency {
     return this.#owner().reads.positions.isSuperseded(position) ? '' : position
   }
 
-  /** Returns a position that covers the session's commits, and what it carries. @throws MeshError */
+  /** Returns a position that covers the session's commits and what it carries. @throws MeshError */
   async position(): Promise<string> {
     const record = this.#record
     if (record.pending !== null) record.handlePosition(await positionOfWrites(this.#owner()))

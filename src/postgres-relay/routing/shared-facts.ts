@@ -1,6 +1,6 @@
 /**
- * The facts that the sessions of one database and role share: classified statements, greetings, routes,
- * a listener and the primary's defaults. Sessions of different roles must share none of these.
+ * The facts that the sessions of one database and role share: classified statements, greetings,
+ * routes, a listener and the primary's defaults. Sessions of different roles share none of these.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
 import type { Clock } from '../../base/time/clock.ts'

@@ -11,8 +11,8 @@
  *   LSN, and at which all transactions below the ID have ended? The response is
  *   `FLUSHED:slow:ID,…`, or with `soon` for a primary that flushes often.
  *
- * Any other response is `SYSTEM/TIMELINE/LSN`. If there is none, it is empty for the first request and
- * `-` for the others. An older node leaves a request that it does not know empty.
+ * Any other response is `SYSTEM/TIMELINE/LSN`. If there is none, it is empty for the first request
+ * and `-` for the others. An older node leaves a request that it does not know empty.
  */
 import {
   type CommitQuestion,

@@ -16,7 +16,9 @@ export interface Reading {
 /** Reads the text of a parameter. Returns null if it stands for no fixed value. */
 export type TextReader = (text: string) => Reading | null
 
-/** One use of the client's parameter with this number. Without a reader, the value goes as it is. */
+/**
+ * One use of the client's parameter with this number. Without a reader, the value goes as it is.
+ */
 export interface Binding {
   readonly number: number
   readonly place: number
