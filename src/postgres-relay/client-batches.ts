@@ -6,6 +6,7 @@ import { MESSAGE_HEAD_BYTES, messageEnd } from '../postgres-protocol/wire/messag
 
 export const NO_BYTES: Buffer = Buffer.alloc(0)
 
+const OF_PORTAL = 0x50
 const { parse, bind, describe, execute, close, flush } = FrontendMessage
 
 /** Whether the server may keep its answer to a message of this type until a Sync or a Flush. */
@@ -85,6 +86,18 @@ export function opensPortal(messages: Buffer): boolean {
   for (let at = 0; at < messages.length; at = messageEnd(messages, at))
     if (messages[at] === bind && messages[at + MESSAGE_HEAD_BYTES] !== 0) return true
   return false
+}
+
+/** Returns the named portals that the messages bind (true) or close (false), in their order. */
+export function portalSteps(messages: Buffer): Array<readonly [name: string, isBound: boolean]> {
+  const steps: Array<readonly [string, boolean]> = []
+  for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
+    const [type, body] = [messages[at], at + MESSAGE_HEAD_BYTES]
+    if (type === bind && messages[body] !== 0) steps.push([textAt(messages, body), true])
+    if (type === close && messages[body] === OF_PORTAL)
+      steps.push([textAt(messages, body + 1), false])
+  }
+  return steps
 }
 
 /** Returns a digest of the texts and parameters in the messages, without the names they use. */

@@ -21,7 +21,7 @@ import { BlockTies } from './blocks/block-ties.ts'
 import { boundCalls } from './blocks/bound-calls.ts'
 import { KeptTime } from './blocks/kept-time.ts'
 import { readsNow } from './blocks/movable-block.ts'
-import { endsBatchOrCopy, firstBatch, opensPortal } from './client-batches.ts'
+import { endsBatchOrCopy, firstBatch, opensPortal, portalSteps } from './client-batches.ts'
 import type { Setback } from './core/session.ts'
 import type { ReopenedBlock } from './failures/client-block.ts'
 import { DeliveryMachine } from './failures/delivery-machine.ts'
@@ -447,6 +447,8 @@ export class Exchange implements LinkReceiver {
       isFailed: translator.isFailed,
     })
     if (!translator.isInTransaction) return
+    for (const [name, isBound] of request === null ? [] : portalSteps(request.messages))
+      backend.block.handlePortal(name, isBound && this.#portal === null && !translator.isFailed)
     for (const question of [backend.block.question(), backend.block.timeQuestion()])
       if (question !== null) backend.write(translator.askAfterBatch(question, true))
   }

@@ -182,7 +182,7 @@ export class StatementRuns {
     if (WRITES.test(tag) || this.#isCopyIn) run.access = 'write'
     else if (!run.isAnswered && READS.test(tag)) run.access = 'read'
     if (!this.#isCopyIn && RETURNS_ROWS.test(tag)) run.rows += Number(/\d+$/.exec(tag)?.[0] ?? 0)
-    this.hasWritten ||= run.access === 'write'
+    this.hasWritten = tag !== 'COMMIT' && (this.hasWritten || run.access === 'write')
     this.#isCopyIn = false
     this.#handleAnswer(run)
   }

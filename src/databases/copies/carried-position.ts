@@ -12,16 +12,18 @@ import type { Copy } from './copy.ts'
  * @throws MeshError ERR_OPTION_INVALID, ERR_WRITE_LOST, and ERR_TOO_STALE without a primary
  */
 export async function checkCarried(database: Database, text: string): Promise<string> {
+  const wanted = readPosition(text)
+  if (wanted === null) throw invalid(`${JSON.stringify(text)} is no position`)
   const { positions } = database.reads
   const isCurrent = !positions.isSuperseded(text)
   if (isCurrent && isAtOrBefore(text, positions.lastOfPrimary)) return text
   const near = await nearestPosition(database)
   if (isCurrent && isAtOrBefore(text, near)) return text
   const committed = await positions.sample()
-  const [wanted, known] = [readPosition(text), readPosition(committed ?? near ?? '')]
-  if (known !== null && known.system !== wanted?.system)
+  const known = readPosition(committed ?? near ?? '')
+  if (known !== null && known.system !== wanted.system)
     throw invalid(`${text} is a position of another database system than ${database.name}`)
-  if (committed === null || known === null || wanted === null)
+  if (committed === null || known === null)
     throw new MeshError('ERR_TOO_STALE', `no copy of ${database.name} is known to have ${text}`, {
       nextStep: 'Try again when the primary answers, or go on without reedbase.after.',
       details: { started: 'no' },

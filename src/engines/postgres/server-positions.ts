@@ -22,6 +22,7 @@ import {
   COMMITS_COLUMNS,
   COMMITS_MAX,
   idsIn,
+  IS_SETTLED_QUERY,
   RecentCommits,
 } from './commits/recent-commits.ts'
 import { coverageOf, type Coverage } from './core/coverage.ts'
@@ -181,8 +182,11 @@ export class ServerPositions {
   async commitsFor(question: CommitQuestion): Promise<Commits | null> {
     const { watch, failover } = this.#deps
     if (watch.state.role !== 'primary' || failover.isReplaced) return null
+    // The snapshot of the list must be taken after this answer.
+    const settled = await watch.queryServer(IS_SETTLED_QUERY, [writeLsn(question.wanted.lsn)])
+    if (settled?.[0]?.[0] !== 't') return null
     const [{ running, from }, { source }] = [this.#recent.doubtfulFor(question), this.#recent]
-    const values = [`{${running.join()}}`, String(from), writeLsn(question.wanted.lsn)]
+    const values = [`{${running.join()}}`, String(from)]
     const [row = []] =
       (await watch.queryServer(`${COMMITTED_QUERY}, ${COMMITS_COLUMNS}`, values)) ?? []
     const position = this.#addLandmark(row)

@@ -39,7 +39,7 @@ import {
   type SessionFacts,
   sessionValues,
 } from './plan-statement.ts'
-import { KeptPlans, type Shape } from './plans/kept-plans.ts'
+import { KeptPlans, type PlanRequest, type Shape } from './plans/kept-plans.ts'
 import type { PlanningCatalog } from './plans/plan-inputs.ts'
 import { completeQuery, neededLists, neededTables, needsTables } from './schema/complete-query.ts'
 import { drawsOf, untypedDraws } from './schema/sequence-draws.ts'
@@ -123,11 +123,6 @@ export interface PlannerDeps {
   readonly database: string
   readonly session: CatalogSession
   readonly catalog: PlanningCatalog
-}
-
-export interface PlanRequest extends ClientParameters {
-  /** Returns a way to ask the copy at which a read or a change would run. */
-  readonly asking: (isChange: boolean) => Ask
 }
 
 interface ResolvedRequest extends PlanRequest {

@@ -8,7 +8,7 @@ export const DIALECT_HINT = "For DuckDB's own SQL, SET reedbase.dialect = 'duckd
 
 /** Whether a position is written with a minus sign. */
 export function isNegative({ constant, sql }: Value): boolean {
-  return Number(constant) < 0 || /^(?:CAST\()*\(?-/.test(sql)
+  return Number(constant?.text) < 0 || /^(?:CAST\()*\(?-/.test(sql)
 }
 
 /** Matches up to 20 tokens of an outline, or groups of them in parentheses. */

@@ -23,6 +23,9 @@ import { NOW_VALUE } from './time-calls.ts'
  */
 export type TimeReads = 'none' | 'shown' | 'all'
 
+/** SQL can name such a portal in any encoding. */
+const PLAIN_NAME = /^[ -~]{0,63}$/
+
 /** Returns why the messages of a block need the primary; null if a replica may run them. */
 export function whyBlockMoves(
   messages: Buffer,
@@ -97,6 +100,7 @@ export function portalLeftBy(messages: Buffer): 'unread' | 'named' | 'unnamed' |
     const portal = textAt(messages, at + MESSAGE_HEAD_BYTES)
     if (type === FrontendMessage.bind) unread.add(portal)
     else if (!unread.delete(portal)) continue
+    else if (!PLAIN_NAME.test(portal)) return 'unread'
     else if (portal !== '') isNamed = true
     else isLimited = messages.readInt32BE(messageEnd(messages, at) - 4) > 1
   }

@@ -3,6 +3,7 @@
  * and reads at READ COMMITTED have run in it: each such read has a snapshot of its own.
  */
 import type { StatementKind } from '../../engines/postgres/statements/statement-kinds.ts'
+import { sqlIdentifier } from '../../sql/quoting.ts'
 import { splitAtSemicolons, fromFirstToken } from '../../sql/statements.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
 import { FAIL, type ReopenedBlock } from '../failures/client-block.ts'
@@ -128,6 +129,17 @@ export class MovableBlock {
     // The error has undone all settings since the last savepoint.
     if (isFailed) this.#unread = null
     this.#isFailed = isFailed
+  }
+
+  /** Records a portal without rows left. A move leaves an empty cursor, which can be closed. */
+  handlePortal(name: string, isBound: boolean): void {
+    const step = `DECLARE ${sqlIdentifier(name)} CURSOR FOR SELECT WHERE false`
+    const at = this.#settings?.lastIndexOf(step) ?? -1
+    if (at >= 0) {
+      this.#settings?.splice(at, 1)
+      this.#bytes -= step.length
+    }
+    if (isBound) this.#record(step)
   }
 
   #addStatement(sql: string | Buffer, kind: StatementKind): void {

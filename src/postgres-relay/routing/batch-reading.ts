@@ -58,7 +58,7 @@ export class BatchReading {
   readonly #levels: Hints[] = []
   #place: Wishes | null = null
   #isCommented = false
-  /** The latest `reedbase.after` with which a statement of the batch reads data. */
+  /** The latest `reedbase.after` that is in force after a statement, or for a read. */
   #after = ''
   #block: 'none' | 'open' | 'ended'
   readonly standIns: Array<readonly [prepared: string, sql: string]> = []
@@ -176,6 +176,7 @@ export class BatchReading {
     else if (ENDS.test(words)) this.#end(CHAINS.test(words))
     else if (!READS_NO_DATA.test(words)) this.#readData(comment)
     else if (this.#block === 'open') this.#meetIfChanged(hints, settings.hints)
+    this.#after = laterPosition(this.#after, settings.after)
     const { session, local } = settings.values
     this.hasChanges ||= session !== values.session || local !== values.local
     return sent ?? sql

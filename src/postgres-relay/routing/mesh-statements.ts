@@ -4,6 +4,11 @@
  * that raises the error, so that all responses stay in order. SET is unchanged: servers accept any
  * name with a dot.
  */
+import {
+  setsAfter,
+  unreadAfter,
+  withPlainValues,
+} from '../../postgres-protocol/settings/after-calls.ts'
 import { AFTER, MESH_PREFIX } from '../../postgres-protocol/settings/mesh-settings.ts'
 import type { SessionSettings } from '../../postgres-protocol/settings/session-settings.ts'
 import { SettingError } from '../../postgres-protocol/settings/setting-error.ts'
@@ -31,7 +36,8 @@ export function applyStatement(
 ): string | null {
   const words = withoutComments(sql, 'postgres')
   if (STATEMENT.test(words)) return applyCommand(sql, settings)
-  if (CALL.test(words)) return applyCalls(words, settings, bind, refuse) ? sql : null
+  if (CALL.test(words) || setsAfter(words))
+    return applyCalls(words, settings, bind, refuse) ? sql : null
   if (!RESET.test(words)) return null
   settings.resetAll()
   return sql
@@ -66,10 +72,15 @@ function applyCalls(
 ): boolean {
   const withValues = sql.replace(/\$(\d+)(?:::\w+)?/g, (written, number: string) => {
     const value = bind && parameterAt(bind, Number(number) - 1)?.bytes.toString()
-    return value === undefined ? written : sqlString(value === '\x01' ? 'true' : value)
+    if (value === undefined) return bind === undefined ? written : 'NULL'
+    return sqlString(value === '\x01' ? 'true' : value)
   })
-  const statement = readSettingStatement(withValues)
-  if (statement?.kind !== 'select') return false
+  const isAfter = setsAfter(withValues)
+  const statement = readSettingStatement(isAfter ? withPlainValues(withValues) : withValues)
+  if (statement?.kind !== 'select') {
+    if (isAfter) refuse?.(unreadAfter())
+    return false
+  }
   for (const { name, value, isLocal } of statement.calls) {
     if (value === undefined || !name.toLowerCase().startsWith(MESH_PREFIX)) continue
     const error = setIfValid(settings, name, value ?? '', isLocal)

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { RecentMap } from '../../base/core/recent-map.ts'
 import type { Login } from '../../postgres-protocol/session.ts'
-import { MESH_PREFIX } from '../../postgres-protocol/settings/mesh-settings.ts'
+import { AFTER, MESH_PREFIX } from '../../postgres-protocol/settings/mesh-settings.ts'
 import {
   SessionSettings,
   type SettingValues,
@@ -51,6 +51,8 @@ export class RequestReader {
   readonly #misplaced = new RecentMap<string, true>(HINTED_MAX)
   /** The wishes of the last prepared statement, whose route serves the next with equal ones. */
   #prepared: Wishes | null = null
+  /** A malformed position that stored code has set. Statements fail until it is replaced. */
+  #wrongAfter = ''
 
   /** @throws SettingError */
   constructor(deps: RequestReaderDeps) {
@@ -140,7 +142,8 @@ export class RequestReader {
     const settings = this.#settings
     const known = [settings.hints, settings.isExplaining, settings.after]
     adoptMeshSettings(reported, settings)
-    this.#isWatchful ||= settings.hasChanged
+    this.#wrongAfter = settings.after === '' ? (reported.get(AFTER)?.trim() ?? '') : ''
+    this.#isWatchful ||= settings.hasChanged || this.#wrongAfter !== ''
     if (this.#isWatchful) this.#before = settings.values
     return !isDeepStrictEqual(known, [settings.hints, settings.isExplaining, settings.after])
   }
@@ -153,7 +156,10 @@ export class RequestReader {
     // If a loss has kept the server from reporting a change, it may have been rolled back.
     if (settings.values.session === before.session) this.#before = null
     const hints = stricter(settings.hints, settings.hintsWith(before), this.#deps.routes.owner)
-    const wishes = withAfter({ hints, isExplaining: settings.isExplaining }, settings.after)
+    const wishes = withAfter(
+      { hints, isExplaining: settings.isExplaining },
+      settings.after || this.#wrongAfter,
+    )
     const known = [this.#terms.wishes, this.#prepared].find((one) => isDeepStrictEqual(one, wishes))
     this.#terms = { wishes: known ?? wishes }
   }

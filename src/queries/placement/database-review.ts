@@ -20,6 +20,8 @@ const SPLIT_MS = 3_000
 const DETOUR_MS = 1_000
 /** A session's chances last this long. With new ones it follows small differences of copies. */
 export const SETTLED_MS = 5_000
+/** A replica gets an asynchronous commit within a round, and should get its reads back at once. */
+const UNSENT_MS = 50
 const ANSWERS_MAX = 256
 
 interface Answer {
@@ -120,7 +122,14 @@ export class DatabaseReview {
   /** Returns the verdict on a copy that has just been chosen: for a read, or only for a login. */
   placed(size: Size, stay: StayReason | null, how: 'read' | 'detour' | 'login'): Verdict {
     const { epoch, local } = this.owner
-    const forMs = how === 'login' ? 0 : how === 'detour' && local !== null ? DETOUR_MS : ROUND_MS
+    const forMs =
+      how === 'login'
+        ? 0
+        : this.#awaitsUnsent(stay)
+          ? UNSENT_MS
+          : how === 'detour' && local !== null
+            ? DETOUR_MS
+            : ROUND_MS
     const { costMs, statements } = size
     return { moves: false, stay, costMs, statements, epoch, untilMs: this.#clock.nowMs() + forMs }
   }
@@ -147,16 +156,17 @@ export class DatabaseReview {
       peerId,
       leavesFor,
     })
+    const roundMs = this.#awaitsUnsent(stay) ? UNSENT_MS : ROUND_MS
     // The spread keeps sessions with verdicts of their own from moving all at once.
     const isShared = isCommon && !moves && isByChance !== true
-    const forMs = isShared
-      ? isForQueue
-        ? QUEUE_MOVE_MS
-        : ROUND_MS
-      : ROUND_MS * (1 + Math.random())
+    const forMs = isShared ? (isForQueue ? QUEUE_MOVE_MS : roundMs) : roundMs * (1 + Math.random())
     const verdict = { moves, stay, costMs, statements, epoch: owner.epoch, untilMs: nowMs + forMs }
     if (isShared) this.#stays.set(key, verdict)
     return verdict
+  }
+
+  #awaitsUnsent(stay: StayReason | null): boolean {
+    return stay === 'replica-behind' && this.owner.reads.progress.lacksUnsent
   }
 
   #holds(verdict: Verdict, { costMs, statements }: Size, nowMs: number): boolean {

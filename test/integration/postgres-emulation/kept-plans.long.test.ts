@@ -121,6 +121,16 @@ function shown({ sql, warnings, typed }: StatementPlan) {
   return { sql, warnings, typed: typed && { ...typed, rebind: null } }
 }
 
+it('warns of a negative position, also after a positive one', async () => {
+  const notices: unknown[] = []
+  const listener = ({ message }: { message?: string | undefined }) => notices.push(message)
+  clients[0]!.on('notice', listener)
+  for (const position of [1, 2, -1])
+    await clients[0]!.query('SELECT (ARRAY[id])[$1] FROM t', [position])
+  clients[0]!.off('notice', listener)
+  expect(notices).toEqual([expect.stringContaining('a negative subscript')])
+})
+
 it('across values, settings, users and changes of the schema', async () => {
   const plans = vi.spyOn(Planner.prototype, 'plan')
   const version = vi.spyOn(ColumnTypes.prototype, 'version', 'get')

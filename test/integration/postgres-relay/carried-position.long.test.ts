@@ -83,6 +83,18 @@ describe.each(postgresBin === null ? ['DuckDB'] : ['DuckDB', 'PostgreSQL'])('on 
     ['one message', (ask, position) => ask(`SET reedbase.after = '${position}'; ${READ}`)],
     ['set_config', (ask, position) => ask(SET, position, false).then(() => ask(READ))],
     [
+      'a cast and a reset',
+      async (ask, position) => {
+        await ask(
+          "SELECT set_config($1, coalesce(CAST($2 AS text), ''), false)",
+          'reedbase.after',
+          position,
+        )
+        await ask(SET, null, false)
+        return await ask(READ)
+      },
+    ],
+    [
       'the login',
       (_, position) => connect(1, `-c reedbase.after=${position}`).then((ask) => ask(READ)),
     ],
@@ -107,6 +119,15 @@ describe.each(postgresBin === null ? ['DuckDB'] : ['DuckDB', 'PostgreSQL'])('on 
           : { name: 'show', text: 'SHOW reedbase.position' }
       expect(await read(reader, (await writer(show)) as string)).toBe(count)
     }
+  })
+
+  it('refuses a call whose value it cannot read', async () => {
+    const ask = await connect(1)
+    for (const sql of [
+      "SELECT 1, set_config('reedbase.after', $1, false)",
+      "SELECT set_config('reedbase.after', trim($1), false)",
+    ])
+      await expect(ask(sql, '1/1/0/0')).rejects.toMatchObject({ code: '0A000' })
   })
 
   it('gives no position for writes that are not committed', async () => {

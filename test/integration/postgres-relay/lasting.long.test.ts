@@ -159,6 +159,42 @@ describe.skipIf(postgresBin === null)('balancing', () => {
       expect(await session.require('SELECT n FROM counter')).toEqual([count])
   })
 
+  it('takes no proof for a position whose commit has yet to become visible', async () => {
+    const { session } = await openAt('list')
+    const [writer, job, admin] = [
+      await connect(primary.port),
+      await connect(primary.port),
+      await connect(primary.port),
+    ]
+    const configure = async (...changes: string[]) => {
+      for (const sql of [...changes, 'SELECT pg_reload_conf()']) await admin.query(sql)
+    }
+    await job.query('BEGIN; INSERT INTO imported VALUES (1)')
+    const before = await primary.sql(`${RAISE} RETURNING n`)
+    await expect.poll(() => replica.sql('TABLE counter')).toBe(before)
+    await configure(
+      'ALTER SYSTEM SET synchronous_commit = local',
+      "ALTER SYSTEM SET synchronous_standby_names = 'absent'",
+    )
+    await replica.sql('SELECT pg_wal_replay_pause()')
+    onTestFinished(async () => {
+      await configure('ALTER SYSTEM RESET ALL')
+      await replica.sql('SELECT pg_wal_replay_resume()')
+    })
+    await expect.poll(() => replica.sql('SELECT pg_get_wal_replay_pause_state()')).toBe('paused')
+    await writer.query('SET synchronous_commit = on')
+    const committed = writer.query(RAISE)
+    const waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+    await expect.poll(() => primary.sql(`SELECT count(*) ${waiting}`)).toBe('1')
+    // An unsent end of the log, and a new snapshot, whose position then has that end.
+    await job.query('SAVEPOINT s; INSERT INTO imported VALUES (1); ROLLBACK TO s')
+    for (let reads = 0; reads < 15; reads++, await delay(20))
+      expect(await session.require('TABLE counter')).toEqual([before])
+    await admin.query(`SELECT pg_cancel_backend(pid) ${waiting}`)
+    await committed
+    expect(await session.require('TABLE counter')).toEqual([`${Number(before) + 1}`])
+  })
+
   it('tries a refused read again later', async () => {
     await primary.sql(`CREATE UNLOGGED TABLE drafts AS SELECT 1 AS n;
       CREATE FUNCTION hidden() RETURNS int STABLE LANGUAGE plpgsql AS $$
@@ -189,6 +225,16 @@ describe.skipIf(postgresBin === null)('balancing', () => {
       expect(values.map(Number)).toEqual([replica.port])
       await opened.session.require('SHOW work_mem')
       expect(await opened.isMoved()).toBe(false)
+      await opened.session.require('CLOSE c')
+    })
+
+    it('the name of a closed portal is free after a move', async () => {
+      const opened = await openAt('list')
+      await atReplica(opened)
+      await opened.session.send(...fetch(`${PORT} FROM counter`, 'c', 5))
+      await opened.session.send(wire.closePortal('c'), wire.sync())
+      await opened.session.require('SHOW work_mem')
+      expect((await opened.session.send(...fetch('SELECT 1', 'c', 5))).error).toBeUndefined()
     })
 
     it('a read beyond its fetch size opens its cursor at the primary', async () => {

@@ -6,7 +6,7 @@
  *
  * So the primary lists the transactions that have committed and may lie beyond what the replica has
  * replayed (recent-commits.ts). Once those are committed at the replica, it has all commits before
- * each position that was known when the primary was asked.
+ * the position that was asked about, and before earlier ones.
  */
 import { background } from '../../../base/background.ts'
 import { dropOldest } from '../../../base/core/recent-map.ts'
@@ -23,7 +23,7 @@ export const HAS_COMMITS = `NOT EXISTS (SELECT FROM pg_catalog.unnest($1::pg_cat
 
 const POSITIONS_MAX = 64
 /** A position that has got no list is asked about again after this time. */
-const ASK_AGAIN_MS = 250
+const ASK_AGAIN_MS = 20
 /** The server flushes whole pages in the background, and these may end within a record. */
 const PAGE_BYTES = 8192n
 
@@ -61,7 +61,7 @@ export class CommitProof {
     if (this.#awaited?.positions.includes(lsn) === true) return
     if (!wanted.has(lsn)) dropOldest(wanted.set(lsn, -Infinity), POSITIONS_MAX)
     if (this.answer !== null || nowMs - (wanted.get(lsn) as number) < ASK_AGAIN_MS) return
-    const known = [...wanted.set(lsn, nowMs).keys()]
+    const known = [...wanted.set(lsn, nowMs).keys()].filter((one) => one <= lsn)
     this.answer = this.#ask(question).then((commits) => {
       this.answer = null
       if (commits === null || wanted !== this.#wanted) return false

@@ -15,12 +15,23 @@ const EXAMINED_MAX = 4_096
 export const COMMITS_MAX = 128
 
 /**
- * Gives the committed transactions among $1 and from $2 on, unless $3 is flushed. A subtransaction
- * counts as running until its parent ends. The flush position is read after the list.
+ * Whether the position $1 is unsent, and can stand for no commit that has yet to become visible. A
+ * commit is in the log for a while before that: until it is flushed, or a standby has it. No later
+ * reader gets this position if the log has grown beyond it and a page's header. Otherwise each
+ * running transaction must be waiting for something that comes before a commit.
  */
-export const COMMITS_COLUMNS = `(SELECT CASE
-    WHEN pg_catalog.pg_current_wal_flush_lsn() < $3::pg_catalog.pg_lsn
-      AND xmax - $2::pg_catalog.int8 <= ${EXAMINED_MAX}
+export const IS_SETTLED_QUERY = `SELECT CASE
+  WHEN pg_catalog.pg_current_wal_flush_lsn() >= $1::pg_catalog.pg_lsn THEN false
+  WHEN pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_insert_lsn(), $1::pg_catalog.pg_lsn) > 40 THEN true
+  ELSE NOT EXISTS (SELECT FROM pg_catalog.pg_prepared_xact())
+    AND NOT EXISTS (SELECT FROM pg_catalog.pg_stat_get_activity(NULL) WHERE backend_xid IS NOT NULL
+      AND (wait_event IN ('ClientRead', 'PgSleep') OR wait_event_type = 'Lock') IS NOT TRUE) END`
+
+/**
+ * Gives the committed transactions among $1 and from $2 on. A subtransaction counts as running
+ * until its parent ends. The flush position is read after the list.
+ */
+export const COMMITS_COLUMNS = `(SELECT CASE WHEN xmax - $2::pg_catalog.int8 <= ${EXAMINED_MAX}
     THEN pg_catalog.array_to_string(ARRAY(
       SELECT id FROM (SELECT pg_catalog.unnest($1::pg_catalog.int8[])
         UNION ALL SELECT pg_catalog.generate_series($2::pg_catalog.int8, xmax - 1)) AS ids (id)

@@ -9,8 +9,8 @@ import type { LruMap } from '../../../base/core/lru-map.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import type { CatalogSession, StatementPlan } from '../../catalog/types.ts'
 import { originByToken } from '../client-text.ts'
-import type { ColumnTypes } from '../column-types.ts'
-import type { PlanRequest } from '../planner.ts'
+import type { Ask, ColumnTypes } from '../column-types.ts'
+import type { ClientParameters } from '../typed/parameters.ts'
 import type { Rebind } from '../typed/rebinding.ts'
 import { type Lifted, liftLiterals, withLiterals } from './lifted-literals.ts'
 import { type Inputs, PlanInputs, type PlanningCatalog } from './plan-inputs.ts'
@@ -22,6 +22,11 @@ const CHARACTERS_MAX = 16_384
 const OF_ROWS = /^(?:\s|\/\*.*?\*\/|--.*\n)*(?:select|insert|update|delete|with)\b/i
 /** Such calls are planned with the values of their arguments, or with the session's numbers. */
 const NEEDS_SESSION = /(?:next|set|curr|last)val|set_config/i
+
+export interface PlanRequest extends ClientParameters {
+  /** Returns a way to ask the copy at which a read or a change would run. */
+  readonly asking: (isChange: boolean) => Ask
+}
 
 interface Variant extends Inputs {
   readonly plan: StatementPlan

@@ -2,6 +2,11 @@
 import { replaceParameters } from '../../../sql/parameters.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import type { RowColumn } from '../../../postgres-protocol/wire/server-messages.ts'
+import {
+  setsAfter,
+  unreadAfter,
+  withPlainValues,
+} from '../../../postgres-protocol/settings/after-calls.ts'
 import { AFTER } from '../../../postgres-protocol/settings/mesh-settings.ts'
 import type { SettingAnswer } from '../../../postgres-protocol/settings/session-settings.ts'
 import type { QueryCommand } from '../statements/commands.ts'
@@ -68,7 +73,7 @@ export function* runPortal(state: SessionState, portal: Portal, rowsMax: number)
     case 'query':
     case 'setting': {
       const answer = settingAnswer(state, portal)
-      if (answer !== null && statement.sql.toLowerCase().includes(AFTER)) yield* takeAfter(state)
+      if (answer !== null && state.settings.after !== '') yield* takeAfter(state)
       if (answer !== null) yield* sendAnswer(state, portal, answer, rowsMax)
       else {
         const query = command.kind === 'query' ? command : SHOW_QUERY
@@ -104,7 +109,10 @@ function settingAnswer(state: SessionState, portal: Portal): SettingAnswer | nul
   if (portal.answer !== undefined) return portal.answer
   const { sql, command } = portal.prepared.statement as NonNullable<typeof portal.statement>
   const mayBe = command.kind === 'setting' || (command.kind === 'query' && !command.mayWrite)
-  portal.answer = mayBe ? state.settings.handle(withPathValues(sql, portal)) : null
+  const written = mayBe ? withPathValues(sql, portal) : ''
+  const isAfter = setsAfter(written)
+  portal.answer = mayBe ? state.settings.handle(isAfter ? withPlainValues(written) : written) : null
+  if (isAfter && portal.answer === null) throw unreadAfter()
   return portal.answer
 }
 
@@ -113,6 +121,7 @@ function withPathValues(sql: string, { parameters }: Portal): string {
   if (parameters.length === 0 || !/set_config/i.test(sql)) return sql
   const written = replaceParameters(sql, 'duckdb', (number) => {
     const value = parameters[Number(number) - 1]
+    if (value === null) return 'NULL'
     return typeof value === 'string' || typeof value === 'boolean' ? sqlString(String(value)) : '?'
   })
   return /'(?:search_path|reedbase\.after)'/i.test(written) ? written : sql

@@ -16,7 +16,7 @@ export const STAY_REASONS = {
   'async-commit': {
     reason: 'a writer has synchronous_commit = off, and the primary had not sent its last commit',
     nextStep:
-      'Set wal_writer_delay = 10ms at the primary, or give that writer synchronous_commit = local.',
+      'Give that writer synchronous_commit = local. With wal_writer_delay = 10ms instead, reads use a replica while the primary is busy.',
   },
   'no-positions': {
     reason:
@@ -36,7 +36,7 @@ export const STAY_REASONS = {
     nextStep: 'Read before the first write, or outside the transaction.',
   },
   'writing-session': {
-    reason: "the session's last transactions wrote or read now() before a move had paid off",
+    reason: "the session's last transactions had needed the primary before a move paid off",
     nextStep: 'Begin transactions that only read with BEGIN READ ONLY.',
   },
   'transaction-mode': {
@@ -85,7 +85,8 @@ export const STAY_REASONS = {
   },
   'not-understood': {
     reason: 'the statement could not be parsed, or its pipeline had not ended',
-    nextStep: 'Send a Sync before waiting for results.',
+    nextStep:
+      'Send a Sync before waiting for results. The cursors of node-postgres and postgres.js do not: use LIMIT.',
   },
 } as const
 

@@ -80,6 +80,15 @@ describe('the proof', () => {
     expect(covered()).toEqual([60, 70])
   })
 
+  it('covers no later position than the one that the primary has judged', async () => {
+    const { proof, answer, covered } = open()
+    proof.examine(question(70), 0)
+    await answer(null)
+    proof.examine(question(60), 0)
+    await answer(commits([]))
+    expect(covered()).toEqual([60])
+  })
+
   it.each([
     [59n, [60]],
     [60n, []],
@@ -92,7 +101,7 @@ describe('the proof', () => {
 
   it('asks about a position only now and then, if that is in vain', async () => {
     const { proof, answers, answer } = open()
-    for (const nowMs of [0, 100, 200, 300]) {
+    for (const nowMs of [0, 10, 19, 20]) {
       proof.examine(question(60), nowMs)
       await answer(null)
     }
