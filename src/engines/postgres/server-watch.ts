@@ -336,6 +336,7 @@ export class ServerWatch {
     this.#failure = null
     this.roundTripMs = use.connection.roundTripMs ?? this.roundTripMs
     this.#setState(this.#read(reading, primary))
+    this.#measure(use)
     onPoll?.()
   }
 
@@ -467,11 +468,17 @@ export class ServerWatch {
   async #rowsOf(answer: Promise<Rows> | undefined): Promise<Rows | null> {
     try {
       const rows = (await answer) ?? null
-      this.roundTripMs = this.#use?.connection.roundTripMs ?? this.roundTripMs
+      if (this.#use !== null) this.#measure(this.#use)
       return rows
     } catch (error) {
       return this.#handleUnanswered(error)
     }
+  }
+
+  #measure({ connection }: ConnectionUse): void {
+    const update = (): void => void (this.roundTripMs = connection.roundTripMs ?? this.roundTripMs)
+    update()
+    background(connection.measure().then(update))
   }
 
   #handleUnanswered(error: unknown): null {

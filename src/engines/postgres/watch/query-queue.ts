@@ -28,6 +28,10 @@ interface Query {
 }
 
 const PIPELINED_MAX = 256
+/** The pause between measurements doubles: a node that starts is too busy for a good one. */
+const MEASURE_PAUSE_MS = { first: 20, max: 5_000 }
+/** The first ones wake the server. */
+const PINGS = 4
 
 export class QueryQueue {
   readonly #client: QueryClient
@@ -38,6 +42,8 @@ export class QueryQueue {
   #running = 0
   #runningMax = 1
   #whenEmpty: (() => void) | null = null
+  #measureAtMs = 0
+  #pauseMs = MEASURE_PAUSE_MS.first
 
   constructor(client: QueryClient) {
     this.#client = client
@@ -90,6 +96,18 @@ export class QueryQueue {
         (error) => finish(toError(error)),
       ),
     )
+  }
+
+  /**
+   * Sends a near server trivial queries now and then. The work of the others would count as its
+   * distance, and a replica gets heavier ones than its primary. @throws as `ask`
+   */
+  async measure(): Promise<void> {
+    const nowMs = performance.now()
+    if (nowMs < this.#measureAtMs || (this.roundTrip.ms ?? 0) >= FAR_MS) return
+    this.#measureAtMs = nowMs + this.#pauseMs
+    this.#pauseMs = Math.min(MEASURE_PAUSE_MS.max, 2 * this.#pauseMs)
+    for (let pings = 0; pings < PINGS; pings++) await this.ask('SELECT 1', [])
   }
 
   /** Resolves when all queries are answered. */

@@ -217,6 +217,13 @@ export class WatchConnection {
     return answer
   }
 
+  /** Keeps `roundTripMs` true. Never rejects. */
+  async measure(): Promise<void> {
+    await this.#queue.measure().catch((error: unknown) => {
+      this.#log.debug({ err: error }, 'The distance of the server could not be measured.')
+    })
+  }
+
   /** Like `ask`, for a query without parameters that clients' reads wait for. */
   whenAnswered(text: string, finish: QueryEnd): void {
     this.#queue.add(text, null, finish)
