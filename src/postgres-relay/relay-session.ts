@@ -73,7 +73,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
   /** @throws SettingError */
   constructor(deps: RelayDeps) {
     const { inspection, login, output, rights, role } = deps
-    const [{ clock }, { database }] = [inspection, login]
+    const [{ clock, name: node }, { database }] = [inspection, login]
     const isReadOnly = rights?.writes === false
     this.#deps = deps
     this.database = database
@@ -88,7 +88,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     const traits = new SessionTraits(isReadOnly, () => routes.owner.isPrimaryInDrill)
     traits.handleSettings(start)
     this.#inbox = new Inbox((messages) => routes.findSplit() || this.#reader.needsWhole(messages))
-    this.#reader = new RequestReader({ login, node: inspection.name, routes, runs, textOf })
+    this.#reader = new RequestReader({ login, node, isReadOnly, routes, runs, textOf })
     this.#guard = !isReadOnly
       ? null
       : new ReadOnlyGuard({
@@ -316,9 +316,9 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     const guard = this.#guard as ReadOnlyGuard
     const messages = await guard.screen(request.messages, isIdle, reported)
     // A refusal fails the batch with its settings. The guard refuses each signal, too.
-    const { wishes, settings, standIns } = request.terms
+    const { wishes, settings, standIns, refusal } = request.terms
     const isWhole = settings === undefined || messages.equals(request.messages)
-    const terms = { wishes, standIns, settings: isWhole ? settings : undefined }
+    const terms = { wishes, standIns, refusal, settings: isWhole ? settings : undefined }
     attempt.request = request.withMessages(messages, terms)
   }
 

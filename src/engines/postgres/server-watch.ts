@@ -476,7 +476,9 @@ export class ServerWatch {
   }
 
   #measure({ connection }: ConnectionUse): void {
-    const update = (): void => void (this.roundTripMs = connection.roundTripMs ?? this.roundTripMs)
+    const update = (): void => {
+      this.roundTripMs = connection.roundTripMs ?? this.roundTripMs
+    }
     update()
     background(connection.measure().then(update))
   }

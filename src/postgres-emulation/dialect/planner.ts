@@ -13,13 +13,7 @@ import type { CatalogSession, StatementPlan } from '../catalog/types.ts'
 import { SessionError } from '../../postgres-protocol/session-error.ts'
 import type { EmulationInspection } from '../inspection.ts'
 import { originByToken, withClientComments, withClientPosition } from './client-text.ts'
-import {
-  type Ask,
-  ColumnTypes,
-  type KnownNames,
-  type KnownRelation,
-  type Subject,
-} from './column-types.ts'
+import { ColumnTypes, type KnownNames, type KnownRelation, type Subject } from './column-types.ts'
 import { planLongInsert } from './long-insert.ts'
 import { type NameUse, nameUsesOf } from './names/name-uses.ts'
 import { resolveNames } from './names/resolve.ts'
@@ -53,7 +47,6 @@ import { nameParts, StatementText } from './syntax/statement-text.ts'
 import { findNames, statementOf, unwrap } from './syntax/syntax-tree.ts'
 import { twoMeaningsIn } from './two-meanings.ts'
 import type { Difference } from './typed/context.ts'
-import type { ClientParameters } from './typed/parameters.ts'
 import {
   isAboutRows,
   isOwnFunction,

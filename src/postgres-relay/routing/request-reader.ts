@@ -33,6 +33,8 @@ export interface RequestReaderDeps extends Pick<Lookups, 'textOf'> {
   readonly login: Login
   /** Name of the local node. */
   readonly node: string
+  /** Whether the user may only read, so that no write has to be waited for. */
+  readonly isReadOnly?: boolean
   readonly routes: Pick<Routes, 'statements' | 'owner' | 'report'>
   readonly runs: Pick<StatementRuns, 'handleRewritten'>
 }
@@ -63,7 +65,7 @@ export class RequestReader {
     this.#settings = new SessionSettings({
       login: { ...login, settings: new Map(own) },
       node,
-      position: () => UNKNOWN_POSITION,
+      position: () => (deps.isReadOnly === true ? this.#settings.after : UNKNOWN_POSITION),
       copyAccess: () => ({ isStandby: false, isReadOnly: false }),
     })
     this.#terms = { wishes: withAfter(this.#settings, this.#settings.after) }

@@ -25,6 +25,13 @@ describe('lines of a chart', () => {
     ])
   })
 
+  it('give the share of reads at replicas, with gaps where nobody read', () => {
+    const [all, moved] = ['reedbase_reads_total', 'reedbase_reads_at_replicas_total']
+    const rows = [row(0, all, 8), row(0, moved, 6), row(1, all, 0), row(3, all, 5)]
+    const [line] = historyLines('replica-reads', rows, { steps, members, selected: null })
+    expect(line?.values).toEqual([75, null, null, 0])
+  })
+
   it('repeat the CPU load of a peer while it is unchanged, up, and this node runs', () => {
     const labels = '{"peer":"milan-2"}'
     const cpu = (step: number, ratio: number) =>

@@ -3,12 +3,13 @@ import { RequestReader } from '../../../../src/postgres-relay/routing/request-re
 import type { RouteHints } from '../../../../src/sql/hints.ts'
 import { client } from '../../../support/postgres-messages.ts'
 
-function open(options = '') {
+function open(options = '', isReadOnly = false) {
   const consistencyOf = ({ consistency, maxStalenessMs }: Partial<RouteHints>) =>
     consistency ?? (maxStalenessMs ? 'eventual' : 'latest')
   const reader = new RequestReader({
     login: { database: 'sales', user: 'ann', settings: new Map([['options', options]]) },
     node: 'db1',
+    isReadOnly,
     routes: { owner: { consistencyOf }, report: null } as never,
     runs: { handleRewritten: () => undefined },
     textOf: (name) => (name === 'hinted' ? '/*+ rdb: local-only */ SELECT 1' : undefined),
@@ -27,6 +28,11 @@ const run = (sql: string, values: Array<string | Buffer> = []) =>
 const EVENTUAL = '/*+ rdb: consistency=eventual */'
 
 describe("statements about the mesh's settings, for a server that does not know them", () => {
+  it('show a user who may only read the position that it has brought', () => {
+    const { sql } = open('-c reedbase.after=7/1/0/A0', true)(client.query('SHOW reedbase.position'))
+    expect(sql).toContain("'7/1/0/A0'")
+  })
+
   it('ask it for the value', () => {
     const { sql } = open()(client.query('SHOW reedbase.node'))
     expect(sql).toBe(` SELECT E'db1'::pg_catalog.text AS "reedbase.node"`)

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ordered, type SortKey } from '../../../../../src/cli/commands/top/order.ts'
-import { nodeRoom, screenLines } from '../../../../../src/cli/commands/top/screen.ts'
+import { nodeRoom, screenLines, snapshotText } from '../../../../../src/cli/commands/top/screen.ts'
 import {
   toSnapshot,
   type TopNode,
@@ -361,4 +361,13 @@ describe('rdb top in a pipe', () => {
   it.each(['1', '100ms', '2m', ''])('refuses --interval %j', async (interval) => {
     expect((await new FakeProcess({ control }).run('top', `--interval=${interval}`)).code).toBe(2)
   })
+})
+
+it('shows the share of reads at replicas over time, and the main reason of the others', () => {
+  const stay = { code: 'hint', reason: 'a hint named the place', nextStep: '' }
+  const replicaReads = { ratio: 0.75, stay, stepMs: 15_000, ratios: [null, 0, null, 1] }
+  const sample = { atWallMs: noonMs, atMs: 0, status: { ...status, replicaReads }, members: [] }
+  expect(snapshotText(toSnapshot(sample, null), [], { ...plain, columns: () => 80 })).toContain(
+    'Reads at replicas: 75% ▁ █  Others: a hint named the place',
+  )
 })
