@@ -229,7 +229,7 @@ async function withCookie(name: string): Promise<void> {
     const written = await write(writer)
     const { rows } = await writer.query<Record<string, string>>('SHOW reedbase.position')
     const startedMs = performance.now()
-    await reader.query("SELECT set_config('reedbase.after', $1, false)", [
+    await reader.query("SELECT set_config('reedbase.after', $1, true)", [
       rows[0]?.['reedbase.position'],
     ])
     await page(reader, begins, () => written)

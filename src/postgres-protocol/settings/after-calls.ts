@@ -25,6 +25,6 @@ export function unreadAfter(): SettingError {
   return new SettingError(
     '0A000',
     'the node cannot read the value of reedbase.after from this query',
-    "Send SELECT set_config('reedbase.after', $1, false) by itself.",
+    "Send SELECT set_config('reedbase.after', $1, true) by itself.",
   )
 }

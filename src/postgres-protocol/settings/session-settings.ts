@@ -287,8 +287,10 @@ export class SessionSettings {
         'SET TRANSACTION ISOLATION LEVEL must be called before any query',
       )
     if (key === 'client_min_messages') this.#warned.clear()
+    // A position counts beyond its transaction, so it must not get lost for lack of one.
+    const isLasting = key === AFTER && this.#savepoints.length === 0
     // Copy the maps instead of changing them, because savepoints hold the earlier ones.
-    if (isLocal || OF_TRANSACTION.has(key)) {
+    if ((isLocal && !isLasting) || OF_TRANSACTION.has(key)) {
       // PostgreSQL only warns of SET LOCAL outside of a transaction.
       if (this.#savepoints.length > 0) this.#local = new Map(this.#local).set(key, checked)
       return

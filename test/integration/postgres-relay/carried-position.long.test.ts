@@ -81,6 +81,11 @@ describe.each(postgresBin === null ? ['DuckDB'] : ['DuckDB', 'PostgreSQL'])('on 
   it.each<[string, (ask: Ask, position: string) => Promise<unknown>]>([
     ['SET', (ask, position) => ask(`SET reedbase.after = '${position}'`).then(() => ask(READ))],
     ['one message', (ask, position) => ask(`SET reedbase.after = '${position}'; ${READ}`)],
+    [
+      "the guide's call",
+      (ask, position) =>
+        ask("SELECT set_config('reedbase.after', $1, true)", position).then(() => ask(READ)),
+    ],
     ['set_config', (ask, position) => ask(SET, position, false).then(() => ask(READ))],
     [
       'a cast and a reset',
@@ -119,6 +124,14 @@ describe.each(postgresBin === null ? ['DuckDB'] : ['DuckDB', 'PostgreSQL'])('on 
           : { name: 'show', text: 'SHOW reedbase.position' }
       expect(await read(reader, (await writer(show)) as string)).toBe(count)
     }
+  })
+
+  it('keeps a position that was set for one statement', async () => {
+    const [writer, reader] = [await connect(0), await connect(1)]
+    await writer(RAISE)
+    const position = await writer('SHOW reedbase.position')
+    await reader("SELECT set_config('reedbase.after', $1, true)", position)
+    expect(await reader('SHOW reedbase.position')).toBe(position)
   })
 
   it('refuses a call whose value it cannot read', async () => {
