@@ -20,7 +20,7 @@ export function showsPosition(run: readonly string[] | null): boolean {
   return run?.some((sql) => sql.includes(UNKNOWN_POSITION + COLUMN)) === true
 }
 
-/** @throws MeshError */
+/** Returns the request with the session's position as its constant. @throws MeshError */
 export async function withPosition(request: Request, exchange: Exchange): Promise<Request> {
   const { routes, runs, translator, sent } = exchange
   const [{ messages }, { signal: _, ...terms }] = [request, request.terms]

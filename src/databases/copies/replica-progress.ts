@@ -59,7 +59,7 @@ export class ReplicaProgress {
     if (replica.asked === asked) replica.asked = null
     if (hasReached === true) {
       replica.reached = position
-      // Such a miss was no fault of the replica.
+      // A replica that only lacked an unsent commit is not slow, and so is back at once.
       replica.reachedInARow += replica.wasUnsent ? RECOVERED_AFTER : 1
     } else this.handleMissed(peerId, hasReached === null)
     return hasReached === true

@@ -11,7 +11,7 @@ const CAST = new RegExp(
 )
 const OR_EMPTY = new RegExp(`coalesce\\s*\\(\\s*(${VALUE})\\s*,\\s*''\\s*\\)`, 'gi')
 
-/** `sql` has the values in place of its parameters. */
+/** Whether a query sets `reedbase.after`. `sql` has values in place of its parameters. */
 export function setsAfter(sql: string): boolean {
   return CALL.test(sql) && QUERY.test(sql)
 }

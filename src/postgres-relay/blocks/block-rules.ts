@@ -23,7 +23,7 @@ import { NOW_VALUE } from './time-calls.ts'
  */
 export type TimeReads = 'none' | 'shown' | 'all'
 
-/** SQL can name such a portal in any encoding. */
+/** Matches the portal names that SQL can spell in any encoding. */
 const PLAIN_NAME = /^[ -~]{0,63}$/
 
 /** Returns why the messages of a block need the primary; null if a replica may run them. */

@@ -61,7 +61,7 @@ export class BlockTies {
     const readers = this.#timeReaders
     const kinds = statements.known(run)
     if (kinds === null) {
-      // This block shows nothing, but the next one will.
+      // An unknown statement leaves this block without evidence. The next block will know it.
       if (readers.length > 0) background(statements.find(run))
       this.#timeReaders = []
     } else if (kinds.some(hidesNow)) {

@@ -19,7 +19,7 @@ export class ShapeWatch {
   /** A read that the primary runs because it may be long, and the size of its answer so far. */
   #long: { texts: readonly string[]; values: number; hasCursor: boolean } | null = null
   bytes = 0
-  /** Texts that a replica has refused. That counts only if the primary then runs them. */
+  /** Texts that a replica has refused. They are recorded only if the primary then runs them. */
   refused: readonly string[] | null = null
 
   constructor(clock: Clock, records: ShapeRecords, onOverdue: () => void) {

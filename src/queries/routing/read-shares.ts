@@ -8,7 +8,7 @@ import type { TimedStatement } from './read-times.ts'
 
 const STEP_MS = 15_000
 const STEPS = 20
-/** The present step has only just begun at times. */
+/** The latest share spans two steps, because the present one may have only just begun. */
 const LATEST_STEPS = 2
 const DATABASES_MAX = 256
 const SERVERS_MAX = 64

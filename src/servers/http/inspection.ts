@@ -37,7 +37,7 @@ export interface HttpInspection
   readonly settings: { view(): object; listShared(): Promise<object> }
   readonly distances: Pick<Distances, 'nearest'>
   status(): HttpStatus
-  /** That part of the status, which costs much less than the whole. */
+  /** Returns the share of reads at replicas, without building the whole status. */
   replicaReads?(): HttpStatus['replicaReads'] | null
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
   nodes(database: string): NodesView | Promise<NodesView>

@@ -77,7 +77,7 @@ export class CommitProof {
   /** The replica has shown that it has these commits. */
   handleArrived(awaited: Awaited): void {
     for (const lsn of awaited.positions) {
-      // A position that is no longer wanted has been forgotten since the question.
+      // If `forget` has run since the question, the position is not wanted, and stays unproven.
       if (this.#wanted.delete(lsn)) dropOldest(this.#proven.add(lsn), POSITIONS_MAX)
     }
     if (awaited === this.#awaited) this.#awaited = null

@@ -8,7 +8,7 @@ import type { SqlType } from './types.ts'
 export interface Reading {
   /** The text in the form in which PostgreSQL would print it. */
   readonly text: string
-  /** That of a `numeric` has the digits of the value. */
+  /** The value's type. For a `numeric`, it has the value's own digits. */
   readonly type: SqlType
   readonly value: QueryValue
 }

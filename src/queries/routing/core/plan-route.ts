@@ -80,7 +80,7 @@ function choose(input: PlanInput): Choice {
   return (input.pricing && byPrice(usual, input, input.pricing)) ?? usual
 }
 
-/** That a node which lists its servers has no copy is the same for each query, and says nothing. */
+/** Explains a route at a node that lists its servers, where the lack of a copy is no news. */
 function causeAmongServers({ request }: PlanInput, stay: StayReason | null): string {
   if (request.access === 'write') return `Writes to ${request.database} go to its primary`
   return stay === null ? 'A replica may answer the read' : stayText(stay)
