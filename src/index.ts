@@ -37,6 +37,8 @@ export type {
 export type { Lease, LeaseOptions, LeaseService } from './coordination/leases/leases.ts'
 export type { LeaseHolder, LeaseView } from './coordination/coordination.ts'
 export type { FollowOptions, MeshNode } from './node/mesh-node.ts'
+export type { RollingRestartOptions, RollingRestarts } from './node/operations.ts'
+export type { RollingRestartView } from './node/restarts/views.ts'
 export type {
   DatabaseSettings,
   Duration,
@@ -97,7 +99,7 @@ export type { NodeStatusView } from './node/status-view.ts'
 export type { EventView, MeshEventView } from './monitoring/events/views.ts'
 export type { FailoverEventView } from './monitoring/failovers/views.ts'
 export type { FailoverPart } from './monitoring/failovers/core/types.ts'
-export type { MemberEventView, MemberView } from './mesh/membership/views.ts'
+export type { ForceLeaveView, MemberEventView, MemberView } from './mesh/membership/views.ts'
 export type { ExplainCandidateView, ExplainView } from './queries/routing/views.ts'
 export type { InvitationView, JoinView } from './mesh/membership/joining/views.ts'
 export {

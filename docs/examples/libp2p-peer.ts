@@ -44,11 +44,11 @@ const signal = AbortSignal.timeout(300_000)
 const { remotePeer: node } = await peer.dial(multiaddr(seed))
 console.log(`ping: ${await peer.services.ping.ping(node)} ms`)
 
-// Run the query. The credit lets a small result come back in one frame.
+// Run the query, and ask for the format `columns`. With this credit, a small result takes one frame.
 const stream = byteStream(await peer.dialProtocol(node, '/reedbase/query/1.0'))
 await send({ hello: { wireVersion: 1 } })
 await receive()
-await send({ request: { id: 1, database, sql, priority: 2, credit: 65_536 } })
+await send({ request: { id: 1, database, sql, priority: 2, formats: 0b10, credit: 65_536 } })
 const { format, header, parts, end } = await receive()
 if (format !== 1 || end === null) throw new Error('The result is too large for this example.')
 for (const { data } of parts) printColumns(header, data)

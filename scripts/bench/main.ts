@@ -13,6 +13,7 @@ process.exitCode = await runMenu('bench', {
   files: ['queries and loads of CSV files, beside DuckDB', built('files.ts')],
   copies: ['following a database, beside TLS and rsync', built('copies/main.ts')],
   archive: ['an archive of 1 GB, beside a plain download', built('archive.ts')],
+  design: ['the targets of the mesh, beside Serf and etcd', fromSources('design/main.ts')],
 
   hop: ['an empty forwarded query, beside HTTP, gRPC and Moleculer', fromSources('hop.mjs')],
   bulk: ['large results, beside HTTP', fromSources('bulk.mjs')],

@@ -382,6 +382,23 @@ const join: Experiment = async (fleet, { runs, progress }) => {
   ]
 }
 
+/** Lets another host leave in each run, and measures from the signal to the last report. */
+const leave: Experiment = async (fleet, { runs, progress }) => {
+  const found: number[] = []
+  for (let run = 0; run < runs; run++) {
+    const host = fleet.hosts.at(-1 - (run % (fleet.hosts.length - 1))) ?? 0
+    const others = fleet.hosts.filter((one) => one !== host)
+    const sinceMs = performance.now()
+    const times = (): number[] | null => fleet.sightings.timesOfAll('left', host, others, sinceMs)
+    await Promise.all([fleet.leave(host), fleet.until(() => times() !== null, newsMs)])
+    found.push(worst(times() ?? [Infinity]) - sinceMs)
+    progress(`leave ${run + 1} of ${runs}: all know after ${Math.round(found.at(-1) ?? NaN)} ms`)
+    await backAgain(fleet, [host])
+  }
+  const name = `leave of one of ${fleet.network.size}: all know, median`
+  return [{ name, value: median(found), unit: 'ms' }]
+}
+
 /** Separates two fifths of the hosts from the others until every timer has run out. */
 const heal: Experiment = async (fleet, { seconds, progress }) => {
   const minority = fleet.hosts.slice(0, Math.floor(fleet.hosts.length * 0.4))
@@ -414,6 +431,7 @@ export const experiments: Readonly<Record<string, Experiment>> = {
   pause,
   idle,
   join,
+  leave,
   heal,
   deployed,
 }

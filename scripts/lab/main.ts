@@ -28,7 +28,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
 }
 try {
   process.exitCode = await runMenu('lab', {
-    report: ['membership beside Serf: all of the next nine', membership('report')],
+    report: ['membership beside Serf: all of the next ten', membership('report')],
     kill: ['a member is killed', membership('kill')],
     cut: ['a member loses its network', membership('cut')],
     hang: ['a member hangs', membership('hang')],
@@ -37,6 +37,7 @@ try {
     pause: ['members pause now and then', membership('pause')],
     idle: ['nothing happens', membership('idle')],
     join: ['a member joins', membership('join')],
+    leave: ['a member leaves', membership('leave')],
     heal: ['a partition heals', membership('heal')],
     smoke: ['a short form of kill and join', membership('smoke')],
     deployed: ['nodes with the documented configuration fail', membership('deployed')],

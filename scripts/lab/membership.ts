@@ -49,7 +49,7 @@ Runs real processes in network namespaces: this project's and serf's. Needs root
 
   --nodes N        hosts, 3 to 60 (default 10; report 30; smoke ${smokeNodes}; deployed 3)
   --data-nodes N   hosts with a database, which makes the others application nodes (default 0)
-  --runs R         repetitions of kill, cut, hang, kill-third and join (default 5; in a report kill-third 3, join 50) and of deployed (20)
+  --runs R         repetitions of kill, cut, hang, kill-third, join and leave (default 5; in a report kill-third 3, join 50) and of deployed (20)
   --short          one run
   --seconds S      how long loss, pause, idle and heal last (default 60; heal 120)
   --percent P      packets that loss drops (default 30)
@@ -170,6 +170,7 @@ function reportParts(nodes: number, joins: number): Part[] {
         { experiment: 'cut' },
         { experiment: 'hang' },
         { experiment: 'join', settings: { runs: joins } },
+        { experiment: 'leave' },
         { experiment: 'loss', settings: { percent: 10 } },
         { experiment: 'loss', settings: { percent: 30 } },
         { experiment: 'pause' },
@@ -192,7 +193,7 @@ function smokeParts(nodes: number): Part[] {
   ]
 }
 
-async function measure(system: System, parts: readonly Part[], lab: Lab): Promise<Figure[]> {
+export async function measure(system: System, parts: readonly Part[], lab: Lab): Promise<Figure[]> {
   const figures: Figure[] = []
   for (const { nodes, steps } of parts) {
     let left = steps

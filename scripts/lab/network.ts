@@ -98,12 +98,13 @@ export class LabNetwork {
     ])
   }
 
-  /** From now on packets on these paths are dropped, in the given direction only. */
-  cutPaths(paths: ReadonlyArray<readonly [from: number, to: number]>): void {
+  /** From now on packets of over `keptBytes` on these paths are dropped, in one direction only. */
+  cutPaths(paths: ReadonlyArray<readonly [from: number, to: number]>, keptBytes = 0): void {
     this.#nft([
       'flush chain bridge lab cuts',
       ...paths.map(
-        ([from, to]) => `add rule bridge lab cuts iifname "v${from}" oifname "v${to}" drop`,
+        ([from, to]) =>
+          `add rule bridge lab cuts iifname "v${from}" oifname "v${to}" meta length > ${keptBytes} drop`,
       ),
     ])
   }

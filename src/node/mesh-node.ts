@@ -3,7 +3,7 @@ import type { QueryOptions, QueryResult, Transaction, TransactionOptions } from 
 import { INVITATION_MS } from '../mesh/membership/joining/core/invitations.ts'
 import type { NodeStatusView } from './status-view.ts'
 import type { ReloadReport } from './control/views.ts'
-import type { MemberView } from '../mesh/membership/views.ts'
+import type { ForceLeaveView, MemberView } from '../mesh/membership/views.ts'
 import type { EventView } from '../monitoring/events/views.ts'
 import type { ExplainView } from '../queries/routing/views.ts'
 import type { InvitationView, JoinView } from '../mesh/membership/joining/views.ts'
@@ -13,6 +13,7 @@ import type { LeaseService } from '../coordination/leases/leases.ts'
 import type { FollowedDatabaseSettings } from './config/node-settings.ts'
 import { untilDone } from './databases/following.ts'
 import { type Inspection, inspectNode, type NodePlanes } from './inspection-of-node.ts'
+import { operationsOf, type RollingRestarts } from './operations.ts'
 
 export interface FollowOptions extends Omit<FollowedDatabaseSettings, 'follow'> {
   /** Discards this copy's data for whatever the source has now. */
@@ -32,7 +33,14 @@ export interface MeshNode {
      * throws MeshError ERR_EVENTS_LOST after 4,096 unread events.
      */
     events(signal?: AbortSignal): AsyncIterableIterator<EventView>
+    /**
+     * Removes a member that is down for good, by its name or PeerId, from the whole mesh. It loses
+     * its vote and no longer counts for the quorum, as after `rdb members:force-leave`.
+     * @throws MeshError ERR_MEMBER_UNKNOWN, ERR_MEMBER_ALIVE, ERR_DRAINING, ERR_NO_COORDINATION
+     */
+    remove(member: string): Promise<ForceLeaveView>
   }
+  readonly restarts: RollingRestarts
   /** Locks that only one node holds at a time. They need a coordination group. */
   readonly leases: LeaseService
   /** Exchanges messages with the programs of other nodes. */
@@ -63,6 +71,12 @@ export interface MeshNode {
       'database' | 'parameters' | 'priority' | 'route' | 'session' | 'signal'
     >,
   ): Promise<ExplainView>
+  /**
+   * Changes how this node chooses a peer for a database that it serves, until it stops. Null
+   * returns to the node's strategy.
+   * @throws MeshError ERR_DATABASE_UNKNOWN, ERR_NOT_SERVING, ERR_OPTION_INVALID
+   */
+  setStrategy(database: string, strategy: string | null): Promise<void>
   /**
    * Joins the mesh of another node: its address, such as `10.0.0.1:7400`, an invitation that `rdb
    * invite` printed, or `local` for another node of this user on this host. An invitation also
@@ -110,7 +124,15 @@ export function createMeshNode(planes: NodePlanes): InspectedNode {
   const { ownQueries, service } = queries
   const { following, meshSettings } = control
   const checkOwn = (name: string): void => meshSettings.databases.checkOwn(name)
+  const { restarts, removeMember, setStrategy } = operationsOf(control.answer, () =>
+    membership.members
+      .members()
+      .filter(({ state }) => state !== 'left')
+      .map(({ signed }) => signed.record.peerId),
+  )
   return {
+    restarts,
+    setStrategy,
     inspection: inspectNode(planes),
     ...membership.self,
     tcpMultiaddrs: membership.mesh.multiaddrs(),
@@ -119,6 +141,7 @@ export function createMeshNode(planes: NodePlanes): InspectedNode {
     members: {
       list: () => memberViews.list(),
       events: (signal) => observation.events.subscribe([], signal),
+      remove: removeMember,
     },
     messages: messages.programs,
     query: (sql, options) => ownQueries.query(sql, options),

@@ -69,6 +69,17 @@ describe('the stock libp2p peer', () => {
     expect(await readFile(join(folder, stockPeer), 'utf8')).not.toMatch(/from '(\.|reedbase)/)
   })
 
+  it('gets the format that it asks for, where the engine has chosen another', async () => {
+    const mesh = await TestMesh.create()
+    onTestFinished(() => mesh.stop())
+    const node = await mesh.start('db1', { key: 'none', args: ['--load-interval', '200ms'] })
+    const [seed = ''] = (await node.ready()).tcpMultiaddrs
+    const sql = 'SELECT range::INTEGER AS n FROM range(5000)'
+    const { stdout, ...end } = await run(stockPeer, [seed, 'numbers', sql])
+    expect(end).toEqual({ code: 0, stderr: '' })
+    expect(stdout).toContain('4998, 4999\n')
+  })
+
   it.each(['none', 'shared'] as const)(
     'pings, queries and hears load, with key: %s',
     async (key) => {

@@ -14,6 +14,9 @@ import {
   TestMesh,
   until,
 } from '../support/processes/nodes.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const page = await readFile(
   join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/administrator.md'),

@@ -14,6 +14,9 @@ import {
   missingLines,
 } from '../support/processes/guide-shell.ts'
 import type { CommandResult } from '../support/processes/nodes.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const page = 'docs/guides/administrator.md'
 

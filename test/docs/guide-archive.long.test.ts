@@ -4,6 +4,9 @@ import { freePort } from '../support/processes/free-port.ts'
 import { guideBlocks, GuideShell } from '../support/processes/guide-shell.ts'
 import { TestMesh, until } from '../support/processes/nodes.ts'
 import { postgresBin } from '../support/processes/postgres.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const [turnOn, ...others] = await guideBlocks('docs/guides/archive.md')
 const recipe = (await guideBlocks('docs/guides/production.md')).filter(

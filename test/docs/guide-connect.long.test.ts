@@ -15,6 +15,9 @@ import {
   clientPrograms,
 } from '../integration/servers/postgres/clients/client-programs.ts'
 import { SampleNode, sampleDatabases } from '../support/processes/sample-node.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const guide = await readFile(join(root, 'docs/guides/connect.md'), 'utf8')

@@ -11,6 +11,9 @@ import {
   TestMesh,
   until,
 } from '../support/processes/nodes.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const guide = await readFile(
   join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/coordination.md'),

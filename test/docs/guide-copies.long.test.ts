@@ -13,6 +13,10 @@ import { runningNodes } from '../../src/base/local/running-nodes.ts'
 import type { NodesView } from '../../src/databases/views.ts'
 import type { NodeStatusView } from '../../src/node/status-view.ts'
 import { type CommandResult, runRdb, until } from '../support/processes/nodes.ts'
+import { collectWarnings, watchLogsIn } from '../support/processes/warnings.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const guide = await readFile(new URL('../../docs/guides/copies.md', import.meta.url), 'utf8')
 const lines = [...guide.matchAll(/^```sh\n(.*?)^```$/gms)].flatMap(([, block = '']) =>
@@ -63,6 +67,7 @@ async function hasHandedBack(): Promise<boolean> {
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'reedbase-copies-guide-'))
+  watchLogsIn(folder)
   await mkdir(join(folder, 'orders'))
   await writeFile(join(folder, 'orders/items.csv'), 'n\n1\n')
   await succeed('rdb start ./orders --name one --background')
@@ -93,6 +98,7 @@ beforeAll(async () => {
 })
 
 afterAll(async () => {
+  collectWarnings()
   const nodes = (await runningNodes()).filter(({ dataDir }) => dataDir.startsWith(folder))
   await Promise.all(nodes.map(({ dataDir }) => runRdb(['stop', '--data-dir', dataDir])))
   await rm(folder, { recursive: true, force: true })

@@ -19,6 +19,9 @@ import {
 } from '../support/processes/nodes.ts'
 import { row, workbook } from '../support/workbook.ts'
 import { FakeProcess } from '../unit/cli/fake-context.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const lines = (await guideBlocks('docs/guides/data-files.md'))
   .filter(({ section }) => section === 'Loading data')

@@ -5,6 +5,9 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { freePort } from '../support/processes/free-port.ts'
 import { guideBlocks, GuideShell, missingLines } from '../support/processes/guide-shell.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const page = 'docs/guides/data-files.md'
 const blocks = (await guideBlocks(page)).filter(

@@ -14,6 +14,9 @@ import {
   TestMesh,
   until,
 } from '../support/processes/nodes.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const guide = await readFile(
   join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/library.md'),

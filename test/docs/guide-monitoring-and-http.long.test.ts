@@ -17,6 +17,9 @@ import {
   missingLines,
 } from '../support/processes/guide-shell.ts'
 import { type CommandResult, TestMesh, until } from '../support/processes/nodes.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const pages = ['administrator', 'monitoring', 'http-api', 'sql', 'user'] as const
 

@@ -15,6 +15,9 @@ import {
   TestMesh,
   until,
 } from '../support/processes/nodes.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const lines = [
   ...(await guideBlocks('docs/guides/postgresql.md')),

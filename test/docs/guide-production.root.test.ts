@@ -7,6 +7,9 @@ import { withLabAddresses } from '../../scripts/lab/programs.ts'
 import { guideBlocks, type GuideShell } from '../support/processes/guide-shell.ts'
 import { hasLabHosts } from '../support/processes/lab-hosts.ts'
 import { bootRootHost } from '../support/processes/root-host.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const page = 'docs/guides/production.md'
 const hosts = [0, 1, 2]

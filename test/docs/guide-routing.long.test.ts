@@ -8,6 +8,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { STRATEGY_NAMES } from '../../src/query-protocol/core/strategy-names.ts'
 import { guideBlocks } from '../support/processes/guide-shell.ts'
 import { type CommandResult, TestMesh, until } from '../support/processes/nodes.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const guide = await readFile(new URL('../../docs/guides/routing.md', import.meta.url), 'utf8')
 const lines = (await guideBlocks('docs/guides/routing.md'))

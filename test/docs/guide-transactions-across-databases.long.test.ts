@@ -15,6 +15,9 @@ import { guideBlocks } from '../support/processes/guide-shell.ts'
 import { type NodeProcess, TestMesh, until } from '../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../support/processes/postgres.ts'
 import { prepareFile } from '../integration/engines/duckdb/fixtures.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 describe.skipIf(postgresBin === null)('transactions across databases', () => {
   let mesh: TestMesh

@@ -13,6 +13,9 @@ import { collect } from '../support/collect.ts'
 import { guideBlocks } from '../support/processes/guide-shell.ts'
 import { type CommandResult, type NodeProcess, TestMesh } from '../support/processes/nodes.ts'
 import { prepareFile } from '../integration/engines/duckdb/fixtures.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const guide = await readFile(
   join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/transactions.md'),

@@ -12,6 +12,9 @@ import {
   missingLines,
 } from '../support/processes/guide-shell.ts'
 import { type CommandResult, TestMesh, until } from '../support/processes/nodes.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const page = 'docs/guides/user.md'
 // guide-monitoring-and-http.long.test.ts runs the section that is left out.

@@ -17,6 +17,10 @@ import { runningNodes } from '../../src/base/local/running-nodes.ts'
 import { callControlOnce } from '../../src/base/control/control-client.ts'
 import type { DatabaseView } from '../../src/databases/views.ts'
 import { type CommandResult, until } from '../support/processes/nodes.ts'
+import { collectWarnings, watchLogsIn } from '../support/processes/warnings.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+
+expectOnlyWarnings()
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const readme = await readFile(join(root, 'README.md'), 'utf8')
@@ -109,6 +113,7 @@ async function runLine(line: string): Promise<CommandResult> {
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'reedbase-readme-'))
+  watchLogsIn(folder)
   await mkdir(join(folder, 'bin'))
   await writeFile(
     join(folder, 'bin/rdb'),
@@ -125,6 +130,7 @@ beforeAll(async () => {
 }, 240_000)
 
 afterAll(async () => {
+  collectWarnings()
   for (const { dataDir } of await runningNodes()) await shell(`rdb stop --data-dir '${dataDir}'`)
   await rm(folder, { recursive: true, force: true })
 })

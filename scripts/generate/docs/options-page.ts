@@ -87,7 +87,9 @@ ${(Object.keys(ROUTING_GROUPS) as Array<keyof typeof ROUTING_GROUPS>).map(routin
 
 ## Rules between options
 
-- \`pingTimeout\` must be below \`pingInterval\`.
+A default gives way to the values that you set, so only two of your own can conflict.
+
+- \`pingTimeout\` must be below \`pingInterval\`, if you set both.
 - \`overloadLeaveMargin\` must be below \`cpuThreshold\` and \`memoryThreshold\`, for the node and for each database.
 - \`membership.ackTimeout\` must be below \`membership.probeInterval\`, and \`membership.ackTimeoutFloor\` must not exceed \`membership.ackTimeout\`.
 - At least one weight of \`routing.adaptive\` must be above 0.

@@ -95,7 +95,7 @@ function refuse(message: string): number {
   return 2
 }
 
-async function measure(
+export async function measure(
   system: System,
   { names, settings, logFolder }: Lab,
 ): Promise<readonly ElectFigure[]> {

@@ -10,6 +10,7 @@ import type { Clients } from '../takeover/clients.ts'
 import { DATABASE, HOSTS } from '../takeover/voting-hosts.ts'
 import type { Host } from './host.ts'
 import { checkViews, checkVoters, findingsAt, untilAgreed } from './judge.ts'
+import { rotation } from './rotation.ts'
 import { PATIENCE_MS, type Site } from './site.ts'
 
 /** Longer than the minute after which an absent voter may be replaced. */
@@ -81,6 +82,8 @@ export const EVENTS = {
     await host.run('rdb restore ../backup.tar && rm ../backup.tar')
     site.startNode(host)
   },
+
+  rotation,
 
   /** Follows docs/UPGRADING.md. A sequence that begins with this event starts on the release. */
   async upgrade({ site, clients, hosts }) {

@@ -21,9 +21,11 @@ export interface Sequence {
   readonly isShort: boolean
 }
 
-/** Every fifth sequence begins with the upgrade. */
+/** Every fifth sequence begins with the upgrade. A rotation is long, and runs only if named. */
 export function eventsOf(seed: number): EventName[] {
-  const names = (Object.keys(EVENTS) as EventName[]).filter((name) => name !== 'upgrade')
+  const names = (Object.keys(EVENTS) as EventName[]).filter(
+    (name) => name !== 'upgrade' && name !== 'rotation',
+  )
   const first: EventName[] = seed % 5 === 0 ? ['upgrade'] : []
   return [...first, ...shuffle(createRandom(seed), names)].slice(0, EVENTS_PER_SEQUENCE)
 }

@@ -42,9 +42,13 @@ export class Site {
       host.connect()
       await this.install(host, version)
     }
+    const seeds = this.hosts.map(({ address }) => `${address}:7400`).join(', ')
     await first.run('rdb keys:generate')
     await this.#startNew(first, '--listen 0.0.0.0:7400')
     await Promise.all(others.map((host) => this.join(host, first)))
+    // As in the production guide, the later starts of all nodes share one list of seeds.
+    for (const host of this.hosts)
+      await host.run(`umask 077; echo 'seeds: [${seeds}]' >> .reedbase/reedbase.yaml`)
     await first.run('rdb coordination:init')
     await eventually('three voters', async () => {
       const { voters } = await this.ask<GroupView>(first, { method: 'coordination-status' })

@@ -17,17 +17,20 @@ import type { Work } from './work/work.ts'
 const SLOW_CHUNK_MS = 15
 /** A client that falls this far behind its plan gives up, which the judge reports. */
 const LATE_MAX_MS = 120_000
+/** Long enough for one whole batch job. */
+const EVENING_MS = 9000
 
 export interface ClientPlan {
   readonly isSlow?: boolean
   readonly visits: ReadonlyArray<Work & { readonly atMs: number; readonly seed: number }>
 }
 
-/** A client's place in the result is its tenant. */
-export function planDay(seed: number, { dayMs, pagesPerClient, conflictMs }: Form): ClientPlan[] {
+type Planner = (gapMs: number, works: readonly Work[], fromMs?: number) => ClientPlan
+
+/** Returns a planner of clients. Each kind of work has its turn before any is repeated. */
+function plannerOf(seed: number, dayMs: number): Planner {
   const chance = new Chance(seed)
-  // Each kind of work has its turn before any is repeated.
-  const every = (gapMs: number, works: readonly Work[], fromMs = 0): ClientPlan => {
+  return (gapMs, works, fromMs = 0) => {
     const count = Math.floor((dayMs - fromMs) / gapMs)
     const chosen: Work[] = []
     while (chosen.length < count) chosen.push(...chance.some(works, count - chosen.length))
@@ -39,6 +42,11 @@ export function planDay(seed: number, { dayMs, pagesPerClient, conflictMs }: For
       })),
     }
   }
+}
+
+/** A client's place in the result is its tenant. */
+export function planDay(seed: number, { dayMs, pagesPerClient, conflictMs }: Form): ClientPlan[] {
+  const every = plannerOf(seed, dayMs)
   const longestMs = conflictMs + 4000
   return [
     ...Array.from({ length: 7 }, () => every(dayMs / pagesPerClient, PAGES)),
@@ -54,6 +62,17 @@ export function planDay(seed: number, { dayMs, pagesPerClient, conflictMs }: For
     every(250, [MIGRATED]),
     every(100, [JOB]),
     every(250, [UNEVEN]),
+  ]
+}
+
+/** Plans the short requests and the batch job that follow the promotion at `fromMs`. */
+export function planEvening(seed: number, fromMs: number): ClientPlan[] {
+  const every = plannerOf(seed, fromMs + EVENING_MS)
+  return [
+    ...Array.from({ length: 3 }, () => every(150, PAGES, fromMs)),
+    every(110, DRIVERS, fromMs),
+    every(100, [JOB], fromMs),
+    every(250, [UNEVEN], fromMs),
   ]
 }
 

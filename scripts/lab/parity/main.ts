@@ -9,7 +9,8 @@ import { readFlags } from '../../flags.ts'
 import { LabError } from '../lab-error.ts'
 import { enterFolder } from '../postgres/folder.ts'
 import { DayClock } from './clock.ts'
-import { planDay, runDay } from './day.ts'
+import { type ClientPlan, planDay, planEvening, runDay } from './day.ts'
+import { REPLICAS, type Transcript } from './events.ts'
 import { planFaults, runFaults } from './faults.ts'
 import { type Form, FULL, SHORT } from './forms.ts'
 import { type Evidence, judge, MOVED_PERCENT_MIN } from './judge.ts'
@@ -20,9 +21,9 @@ import { runWeek } from './week/main.ts'
 const usage = `npm run lab -- parity [flags]
 
 Runs a seeded day of an application directly at a PostgreSQL primary, and through a node whose two
-replicas lag, stall, restart and vanish. The node may add no error and change no answer, and must
-move ${MOVED_PERCENT_MIN} % of the short reads in each window of ten seconds. PG_BIN names the folder
-of PostgreSQL's programs.
+replicas lag, stall, restart and vanish. Then one is promoted. The node may add no error and change
+no answer, and must move ${MOVED_PERCENT_MIN} % of the short reads in each window of ten seconds.
+PG_BIN names the folder of PostgreSQL's programs.
 
   --seed N           the first seed (1); without --seeds, the only one
   --seeds N          the number of days (${FULL.seeds})
@@ -100,18 +101,30 @@ async function runTwice(seed: number, options: DayOptions): Promise<Evidence> {
   const site = await Site.create()
   try {
     await site.start(form.settings)
-    const target = hasNode ? await site.startNode(checkout) : site.atPrimary('relayed')
-    const day = planDay(seed, form)
+    if (hasNode) await site.startNode(checkout)
     const clock = new DayClock()
-    const [direct, relayed, faults] = await Promise.all([
-      runDay(day, site.atPrimary('direct'), clock),
-      runDay(day, target, clock),
+    const runBoth = (plans: readonly ClientPlan[]): Promise<[Transcript, Transcript]> =>
+      Promise.all([
+        runDay(plans, site.atPrimary('direct'), clock),
+        runDay(plans, site.relayed, clock),
+      ])
+    const [day, faults] = await Promise.all([
+      runBoth(planDay(seed, form)),
       runFaults(site, planFaults(seed, form), clock),
     ])
+    const promotion = { kind: 'promotion', replica: seed % REPLICAS.length, fromMs: clock.nowMs }
+    await site.promote(promotion.replica)
+    const evening = await runBoth(planEvening(seed, clock.nowMs))
+    faults.push({ ...promotion, toMs: clock.nowMs })
+    const visitsOf = (run: 0 | 1): Transcript =>
+      new Map([
+        ...day[run],
+        ...[...evening[run]].map(([key, visit]) => [`${key} after the promotion`, visit] as const),
+      ])
     const nodeState = site.hasNodeEnded ? 'ended' : 'running'
     return {
-      direct: { visits: direct, tables: await site.tables('direct') },
-      relayed: { visits: relayed, tables: await site.tables('relayed') },
+      direct: { visits: visitsOf(0), tables: await site.tables('direct') },
+      relayed: { visits: visitsOf(1), tables: await site.tables('relayed') },
       faults,
       conflicts: await site.conflicts(),
       node: hasNode ? nodeState : 'none',

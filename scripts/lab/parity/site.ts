@@ -11,8 +11,8 @@ import { Link } from './link.ts'
 import { SCHEMA } from './schema.ts'
 import type { Target } from './session.ts'
 
-/** PostgreSQL's defaults, which TestServer lowers, and room for each run's prepared job. */
-const DEFAULTS = ['max_connections = 100', 'max_wal_senders = 10', 'max_prepared_transactions = 2']
+/** PostgreSQL's defaults, which TestServer lowers, and room for the prepared transactions. */
+const DEFAULTS = ['max_connections = 100', 'max_wal_senders = 10', 'max_prepared_transactions = 3']
 const CATCH_UP_MS = 5000
 const CALM_PERCENT = 10
 /**
@@ -29,13 +29,20 @@ export interface Replica {
   readonly link: Link
 }
 
+function flagsFor(servers: ReadonlyArray<Link | TestServer>, parameters = ''): string[] {
+  const hosts = servers.map((server) => `127.0.0.1:${server.port}`).join()
+  return ['--db', `relayed=postgres://mesh@${hosts}/relayed?sslmode=disable${parameters}`]
+}
+
 export class Site {
-  readonly primary: TestServer
+  primary: TestServer
   readonly replicas: Replica[] = []
+  readonly #firstPrimary: TestServer
   readonly #mesh: TestMesh
+  #node: { readonly port: number; readonly checkout: string | undefined } | null = null
 
   private constructor(primary: TestServer, mesh: TestMesh) {
-    this.primary = primary
+    this.primary = this.#firstPrimary = primary
     this.#mesh = mesh
   }
 
@@ -59,36 +66,64 @@ export class Site {
     return { database, port: this.primary.port, primaryPort: this.primary.port }
   }
 
+  /** The node, or the primary if there is none. */
+  get relayed(): Target {
+    return { ...this.atPrimary('relayed'), port: this.#node?.port ?? this.primary.port }
+  }
+
   /** Starts the clients' node, and a peer that reports the primary's load. */
-  async startNode(checkout: string | undefined): Promise<Target> {
+  async startNode(checkout: string | undefined): Promise<void> {
     const port = await freePort()
-    const flags = (servers: ReadonlyArray<Link | TestServer>, parameters = ''): string[] => {
-      const hosts = servers.map((server) => `127.0.0.1:${server.port}`).join()
-      return ['--db', `relayed=postgres://mesh@${hosts}/relayed?sslmode=disable${parameters}`]
-    }
-    const reporter = await this.#mesh.start('db', {
-      checkout,
-      args: ['--postgres-listen', 'off'],
-      databaseArgs: flags([this.primary]),
-    })
+    this.#node = { port, checkout }
     const node = await this.#mesh.start('app', {
       checkout,
-      seeds: (await reporter.ready()).tcpMultiaddrs.slice(0, 1),
       args: ['--postgres-listen', `127.0.0.1:${port}`],
-      databaseArgs: flags([this.primary, ...this.replicas.map(({ link }) => link)], '&servers=all'),
+      databaseArgs: flagsFor(
+        [this.primary, ...this.replicas.map(({ link }) => link)],
+        '&servers=all',
+      ),
     })
-    // All share one machine, whose load says nothing about any of them.
-    await reporter.drill(PRIMARY_CPU_PERCENT, CALM_PERCENT)
     await node.ready()
+    // All share one machine, whose load says nothing about any of them.
     await node.drill(CALM_PERCENT, CALM_PERCENT)
+    await this.#reportOverload('db')
+  }
+
+  async #reportOverload(name: string): Promise<void> {
+    const [node] = this.#mesh.nodes
+    if (this.#node === null || node === undefined) return
+    const { port, checkout } = this.#node
+    const reporter = await this.#mesh.start(name, {
+      checkout,
+      seeds: (await node.ready()).tcpMultiaddrs.slice(0, 1),
+      args: ['--postgres-listen', 'off'],
+      databaseArgs: flagsFor([this.primary]),
+    })
+    await reporter.drill(PRIMARY_CPU_PERCENT, CALM_PERCENT)
     await this.#mesh.untilAllSee(this.#mesh.nodes)
+    const replicas = this.replicas.filter(({ server }) => server !== this.primary)
     await until('the node to move a read', async () => {
       const connection = await Connection.open(port, 'relayed')
       const lines = await connection.query('SELECT inet_server_port() FROM profile')
       connection.close()
-      return this.replicas.some(({ server }) => lines.includes(`DataRow ${server.port}`))
+      return replicas.some(({ server }) => lines.includes(`DataRow ${server.port}`))
     })
-    return { ...this.atPrimary('relayed'), port }
+  }
+
+  /** Replaces the primary by a replica, while a prepared transaction stays open. */
+  async promote(index: number): Promise<void> {
+    await this.primary.sql("BEGIN; CREATE TABLE pending (); PREPARE TRANSACTION 'pending'")
+    for (const replica of this.replicas) await this.untilCaughtUp(replica)
+    await this.primary.stop('fast')
+    this.primary = (this.replicas[index] as Replica).server
+    await this.primary.promote()
+    for (const replica of this.replicas.toSpliced(index, 1)) {
+      const source = `host=127.0.0.1 port=${this.primary.port} user=mesh`
+      await replica.server.sql(`ALTER SYSTEM SET primary_conninfo = '${source}'`)
+      await replica.server.sql('SELECT pg_reload_conf()')
+      await this.untilCaughtUp(replica)
+    }
+    await this.#reportOverload('promoted')
   }
 
   get hasNodeEnded(): boolean {
@@ -96,7 +131,7 @@ export class Site {
   }
 
   get #servers(): TestServer[] {
-    return [this.primary, ...this.replicas.map(({ server }) => server)]
+    return [this.#firstPrimary, ...this.replicas.map(({ server }) => server)]
   }
 
   /** Gives up after a while, because the node's own reads can hold up replay for 30 s. */

@@ -53,11 +53,11 @@ export type FaultName = keyof typeof FAULTS
 
 type Path = readonly [from: number, to: number]
 
-function pathsFrom(host: number): Path[] {
+export function pathsFrom(host: number): Path[] {
   return HOSTS.filter((other) => other !== host).map((other) => [host, other])
 }
 
-function pathsTo(host: number): Path[] {
+export function pathsTo(host: number): Path[] {
   return pathsFrom(host).map(([from, to]) => [to, from])
 }
 

@@ -9,6 +9,7 @@ import { readFlags } from '../../flags.ts'
 import { printReport } from '../report.ts'
 import { LabError } from '../lab-error.ts'
 import { checkMachine } from '../ownership.ts'
+import { BLACK_HOLE } from './black-hole.ts'
 import { Run, type Scenario } from './run.ts'
 import { SCENARIOS } from './scenarios.ts'
 import { SICK } from './sick.ts'
@@ -23,6 +24,7 @@ Clients at the PostgreSQL ports of three hosts write and read, while a DuckDB pr
 
 Scenarios that judge what clients see, by default all: ${Object.keys(SCENARIOS).join(', ')}
 Scenarios that measure times: ${Object.keys(TIMES).join(', ')}
+The scenario black-hole drops the large packets of the synchronous follower.
 The scenario sick does both, with these faults: ${Object.keys(SICK_FAULTS).join(', ')}
 
   --runs N           faults, takeovers or commits in each scenario
@@ -69,7 +71,9 @@ export async function runLab(args: readonly string[]): Promise<number> {
   const faults = values.faults?.split(',').map(readFault)
   const at = PLACES.find((place) => place === values.at)
   if (at !== values.at) throw new LabError(`--at takes ${PLACES.join(' or ')}, not ${values.at}`)
-  const known = new Map<string, Scenario>(Object.entries({ ...SCENARIOS, ...TIMES, sick: SICK }))
+  const known = new Map<string, Scenario>(
+    Object.entries({ ...SCENARIOS, ...TIMES, sick: SICK, 'black-hole': BLACK_HOLE }),
+  )
   const usual = values.short ? ['three'] : Object.keys(SCENARIOS)
   const chosen = (positionals.length > 0 ? positionals : usual).map((name) => {
     const scenario = known.get(name)

@@ -157,7 +157,7 @@ async function disturb(
 }
 
 /** Waits until two copies follow one primary closely, and one of them is synchronous. */
-function untilFollowed(site: Site): Promise<Parts> {
+export function untilFollowed(site: Site): Promise<Parts> {
   const attempt = async (): Promise<Parts> => {
     const copies = await Promise.all(HOSTS.map((host) => site.ownCopyAt(host)))
     const primary = copies.findIndex((copy) => copy?.activity === 'serving')
@@ -198,7 +198,7 @@ async function untilCopiesAreGood(
   return acknowledged
 }
 
-function longestPauseMs(calls: readonly Call[], host: number, sinceMs: number): number {
+export function longestPauseMs(calls: readonly Call[], host: number, sinceMs: number): number {
   const times = calls
     .filter((call) => call.host === host && call.outcome === 'done' && isWrite(call))
     .map(({ returnedAt }) => returnedAt)

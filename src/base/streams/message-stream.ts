@@ -36,6 +36,11 @@ export class MessageStream {
     return this.#reason
   }
 
+  /** See `ByteStream.replaced`. */
+  get isReplaced(): boolean {
+    return this.#stream.replaced?.aborted === true
+  }
+
   /** May deliver the messages that have arrived before it returns. */
   listen<Message>(listener: MessageListener<Message>): void {
     this.#onClose = listener.onClose

@@ -27,6 +27,12 @@ export interface ByteStream {
    */
   readonly isAlone: boolean
   /**
+   * Aborts when another connection to the peer has replaced that of the stream, whose cluster key
+   * was removed. Running work may end here, but new work belongs on a new stream. Only the side
+   * that has opened a stream to a peer has it.
+   */
+  readonly replaced?: AbortSignal | undefined
+  /**
    * Queues the bytes. False means to wait for `drained()`. After `close()` it drops them and
    * returns false.
    */

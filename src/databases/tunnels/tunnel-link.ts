@@ -92,14 +92,16 @@ export class TunnelLink implements ServerLink {
   }
 
   park(): void {
-    const { clock, slot } = this.#deps
+    const { clock, slot, stream } = this.#deps
     const nowMs = clock.nowMs()
     const graceMs = nowMs < this.#turnEndMs ? GRACE_MS : 0
     const { isProcessKnown, mayHaveTraces } = this.state
     // After a write, `currval()` works only on the same connection.
-    const yieldsSoon = !mayHaveTraces && slot.isPeerShort(nowMs)
+    const isReplaced = stream.replaced?.aborted === true && !isProcessKnown
+    const yieldsSoon = isReplaced || (!mayHaveTraces && slot.isPeerShort(nowMs))
     const unwantedMs = isProcessKnown ? Infinity : yieldsSoon ? PARKED_IF_SCARCE_MS : PARKED_MS
-    const parkedMs = this.isWanted || slot.isWanted() ? graceMs : unwantedMs
+    const yields = this.isWanted || slot.isWanted() || (isReplaced && !mayHaveTraces)
+    const parkedMs = yields ? graceMs : unwantedMs
     this.#keptUntilMs = nowMs + graceMs
     if (this.#isDue || this.wasPinned) this.#giveBack()
     // Nobody else can use an unpooled connection, so it stays until the peer asks for it.

@@ -93,6 +93,11 @@ export class Tunnel implements TunnelHandler, Asking {
     return this.#isClosed
   }
 
+  /** See `ByteStream.replaced`. */
+  get isReplaced(): boolean {
+    return this.#stream.replaced?.aborted === true
+  }
+
   /** @throws MeshError ERR_PEER_UNREACHABLE, or the error of the peer's engine */
   async take(
     body: Omit<TakeBody, 'id'>,
@@ -214,7 +219,7 @@ export class Tunnel implements TunnelHandler, Asking {
   #giveBack(link: TunnelLink, taken: TakenBody): void {
     const isTurnOver = link.isWanted && this.#clock.nowMs() - this.#borrowedMs > TURN_MS
     const isSpent = link.isCancelled || link.wasPinned || taken.isSingleUse === true
-    const next = isTurnOver || isSpent ? null : this.#others.next(this.use)
+    const next = isTurnOver || isSpent || this.isReplaced ? null : this.#others.next(this.use)
     if (next === null) this.#release(link, true)
     else {
       this.#stream.resume()

@@ -27,6 +27,13 @@ interface Peer {
   timer: Timer | null
 }
 
+function takeIdle({ idle }: Peer): Tunnel | undefined {
+  let tunnel = idle.pop()
+  for (; tunnel?.isReplaced === true; tunnel = idle.pop())
+    tunnel.abort(new Error('another connection has replaced that of the stream'))
+  return tunnel
+}
+
 export class Tunnels {
   readonly #deps: TunnelStreamsDeps
   readonly #peers = new Map<string, Peer>()
@@ -56,7 +63,7 @@ export class Tunnels {
     try {
       const tunnel =
         peer.waiting.takeLeft(useOf(body)) ??
-        peer.idle.pop() ??
+        takeIdle(peer) ??
         (await this.#open(peerId, peer, signal))
       const link = await tunnel.take(body, { receiver, slot, code }, signal)
       this.counters.taken++

@@ -59,6 +59,11 @@ export function codeOf(error: unknown): string {
   return typeof code === 'string' ? code : ''
 }
 
+/** Whether the server has terminated the session, or its database was dropped. */
+export function endsSession(error: unknown): boolean {
+  return /^57P0[14]$/.test(codeOf(error))
+}
+
 /** `sql` is the text that the position refers to. */
 export function serverDetails(error: unknown, sql: string): Record<string, string | number> {
   const details: Record<string, string | number> = {

@@ -12,7 +12,7 @@ import { readPosition } from '../../query-protocol/core/position.ts'
 import type { AskedPosition, DatabaseRole } from '../engine.ts'
 import { CITUS_QUERY, type CitusMember } from './citus.ts'
 import { Freshness } from './core/freshness.ts'
-import { codeOf } from './error-fields.ts'
+import { codeOf, endsSession } from './error-fields.ts'
 import { textOf } from './server-error.ts'
 import { receivesOlderTimeline, type PrimaryReading, type ServerReading } from './server-reading.ts'
 import type { Rows } from './watch/query-queue.ts'
@@ -87,8 +87,6 @@ const SLOW_POLL_MS = 500
 const REFUSED_RETRY_MS = 5_000
 /** Poll interval for a replica's lag. */
 const REPLICA_POLL_MS = 500
-/** The SQLSTATEs of a session that was terminated, or whose database was dropped. */
-const SESSION_ENDED = /^57P0[14]$/
 const STOPPED = /^(?:ECONNREFUSED|ENOTFOUND|ENOENT)$/
 
 const DOWN: ServerState = {
@@ -308,7 +306,7 @@ export class ServerWatch {
 
   #handleLost(error: unknown): void {
     // The end of a session in another database says nothing about this one.
-    if (!this.isHost && SESSION_ENDED.test(codeOf(error))) {
+    if (!this.isHost && endsSession(error)) {
       this.#use = null
       background(this.#connect())
       return

@@ -1,4 +1,6 @@
 /** Options for pinging peers, and for when a peer counts as degraded or unhealthy. */
+import { MeshError } from '../../base/errors.ts'
+import { writeDuration } from '../../base/options/core/quantity.ts'
 import { inRange } from '../../base/options/forms.ts'
 import {
   type Fields,
@@ -7,7 +9,7 @@ import {
   type OptionSpecs,
   type ValuesByKey,
 } from '../../base/options/specs.ts'
-import { LATENCY_OPTIONS, parseLatencyOptions } from './core/options.ts'
+import { LATENCY_OPTIONS } from './core/options.ts'
 
 export const PING_OPTION_SPECS = {
   pingInterval: { field: 'pingIntervalMs', ...ofMachine(LATENCY_OPTIONS.pingIntervalMs) },
@@ -28,9 +30,14 @@ export const PING_OPTION_SPECS = {
 export type PingOptions = Fields<typeof PING_OPTION_SPECS>
 
 /** @throws MeshError ERR_OPTION_INVALID */
-export function pingOptionsOf(values: ValuesByKey): PingOptions {
+export function pingOptionsOf(values: ValuesByKey, isGiven: (key: string) => boolean): PingOptions {
   const options = fieldsOf(PING_OPTION_SPECS, values)
   const { pingIntervalMs, pingTimeoutMs } = options
-  parseLatencyOptions({ pingIntervalMs, pingTimeoutMs })
+  if (pingTimeoutMs >= pingIntervalMs && isGiven('pingTimeout') && isGiven('pingInterval'))
+    throw new MeshError(
+      'ERR_OPTION_INVALID',
+      `pingTimeout (${writeDuration(pingTimeoutMs)}) must be below pingInterval (${writeDuration(pingIntervalMs)})`,
+      { nextStep: 'Shorten the timeout or lengthen the interval.' },
+    )
   return options
 }

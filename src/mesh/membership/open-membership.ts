@@ -162,7 +162,9 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       clock,
       log,
     })
-    mesh.setMemberHosts((host) => addresses.hasMemberAt(host))
+    mesh.setMemberHosts(
+      (host) => addresses.hasMemberAt(host) || hostAddresses().some((own) => own.host === host),
+    )
     const resolved = advertise && { ...advertise, host: (await advertised?.()) ?? advertise.host }
     const udp = await reachableUdp({ advertise: resolved }, datagrams.local)
     const table = await openTable(deps, { mesh, datagrams, addresses }, udp)

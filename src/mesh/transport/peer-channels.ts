@@ -7,7 +7,7 @@
  * channel recovers.
  */
 import { LruMap } from '../../base/core/lru-map.ts'
-import { background } from '../../base/background.ts'
+import { background, guarded } from '../../base/background.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { ByteStream, PeerStreams } from '../../base/streams/streams.ts'
@@ -178,6 +178,17 @@ export class PeerChannels {
     for (const frame of outbound.waiting) writer.push(frame)
     outbound.waiting = []
     this.#deps.onOpened?.(peerId)
+    const renew = guarded(() => this.#renew(peerId, outbound))
+    if (stream.replaced?.aborted === true) renew()
+    else stream.replaced?.addEventListener('abort', renew, { signal: outbound.opening.signal })
+  }
+
+  /** Moves to a new stream. The protocol recovers as from a break, but need not wait. */
+  #renew(peerId: string, outbound: Outbound): void {
+    if (this.#outbound.get(peerId) !== outbound) return
+    this.#end(peerId, outbound, null)
+    this.#deps.onBroken?.(peerId, 'out', null)
+    this.connect(peerId)
   }
 
   /** @param error null when this node ends the stream */

@@ -7,6 +7,7 @@ import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { MeshError } from '../../base/errors.ts'
 import type { Fields } from '../../base/json-fields.ts'
+import { followGiven } from '../../base/options/core/following-defaults.ts'
 import { type Form, path, problemWith } from '../../base/options/forms.ts'
 import { fieldsOf, type ValuesByKey } from '../../base/options/specs.ts'
 import { maskPasswords } from '../../base/options/values.ts'
@@ -196,6 +197,13 @@ function build(sources: readonly SourcedOptions[], cwd: string): OwnOptions {
   return { ...complete(given, cwd), given, withGiven }
 }
 
+/** Pairs of a lower and an upper option, of which at least one has a default in the table. */
+const ORDERS = [
+  ['tables.rawRetention', 'tables.aggregateRetention'],
+  ['routing.gate.limitInitial', 'inFlightMax'],
+  ['routing.gate.limitMin', 'inFlightMax'],
+] as const
+
 /** Reads the given values and adds the defaults. */
 function complete(given: SourcedOptions, cwd: string): Pick<OwnOptions, 'options' | 'values'> {
   const values: Record<string, unknown> = {}
@@ -217,6 +225,9 @@ function complete(given: SourcedOptions, cwd: string): Pick<OwnOptions, 'options
   }
   if (problems.length > 0)
     throw new MeshError('ERR_OPTION_INVALID', maskPasswords(problems.join('. ')))
+  const numbers = values as Readonly<Record<string, number>>
+  const moved = followGiven(numbers, (key) => given.has(key), ORDERS)
+  for (const key of ORDERS.flat()) if (values[key] !== null) values[key] = moved[key]
   const options = nodeOptionsOf(values, given)
   checkDatabases(
     entriesOf(options),
@@ -239,7 +250,7 @@ function nodeOptionsOf(values: ValuesByKey, given: SourcedOptions) {
       ...fieldsOf(JOINING_OPTION_SPECS, values),
       ...fieldsOf(ACCESS_OPTION_SPECS, values),
       ...overload,
-      ...pingOptionsOf(values),
+      ...pingOptionsOf(values, (key) => given.has(key)),
       ...fieldsOf(COORDINATION_OPTION_SPECS, values),
       ...databasesOptionsOf(values),
       ...queriesOptionsOf(values, overload.loadIntervalMs),

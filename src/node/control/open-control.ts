@@ -97,6 +97,8 @@ export interface Control extends Stoppable {
   readonly reloading: Reloading
   readonly meshSettings: MeshSettingsPlane
   status(): NodeStatusView
+  /** Answers a request of the control protocol, as if it came from `rdb`. */
+  readonly answer: ControlHandler
   announceHttp(url: string, isOpen: () => boolean): Promise<void>
   announcePostgres(address: string): Promise<void>
   announceAlerts(alerts: Announced['alerts']): void
@@ -172,6 +174,7 @@ export async function openControl(deps: ControlDeps): Promise<Control> {
       reloading,
       meshSettings,
       status,
+      answer: service,
       announceHttp: (httpUrl, isHttpOpen) => announceAddress({ httpUrl, isHttpOpen }),
       announcePostgres: (postgres) => announceAddress({ postgres }),
       announceAlerts: (alerts) => {

@@ -34,8 +34,7 @@ type NodeRoutingOptions = Parameters<typeof thresholdsOf>[0] &
   Pick<NodeOptions, 'strategy' | 'pingIntervalMs'>
 
 export interface DatabaseRoutingDeps {
-  readonly options: NodeRoutingOptions &
-    Pick<NodeOptions, 'databases' | 'latencyThresholdMs' | 'pingTimeoutMs'>
+  readonly options: NodeRoutingOptions & Pick<NodeOptions, 'databases' | 'latencyThresholdMs'>
   /** Thresholds of databases with custom engines. */
   readonly thresholdsOf: ReadonlyMap<string, Readonly<Partial<LoadThresholds>>>
   readonly strategyOf: ReadonlyMap<string, string>
@@ -194,7 +193,7 @@ export class DatabaseRouting {
     change: RoutingChange,
     { save }: { readonly save: boolean },
   ): Promise<RoutingConfigView> {
-    const { config, log, latencies, monitor, options } = this.#deps
+    const { config, log, latencies, monitor } = this.#deps
     this.#checkServed(database, change)
     const before: State = {
       ...this.ownOf(database),
@@ -202,10 +201,7 @@ export class DatabaseRouting {
     }
     const after = changed(before, change)
     parseLoadOptions({ ...monitor.options, ...after.thresholds })
-    parseLatencyOptions({
-      pingIntervalMs: after.pingIntervalMs,
-      pingTimeoutMs: options.pingTimeoutMs,
-    })
+    parseLatencyOptions({ pingIntervalMs: after.pingIntervalMs })
     const apply = (): void => {
       try {
         this.#apply(database, after)

@@ -23,6 +23,7 @@ export class KeeperLink implements Endpoint<LockAnswer> {
   readonly #members = new Map<number, Member>()
   #lastId = 0
   #isClosed = false
+  #isRetired = false
 
   constructor(name: string, connect: (link: Endpoint<LockAnswer>) => Endpoint<LockRequest>) {
     this.#closeReason = `the connection to ${name} has ended`
@@ -49,6 +50,7 @@ export class KeeperLink implements Endpoint<LockAnswer> {
       leave: () => {
         if (this.#members.delete(session))
           this.#keeper.handle({ ask: 'unlock', locks: null, id: 0, session })
+        if (this.#isRetired) this.retire()
       },
     }
   }
@@ -61,6 +63,12 @@ export class KeeperLink implements Endpoint<LockAnswer> {
       member?.onLost(answer.reason ?? '')
     }
     if (isLost || member?.open?.id === answer.id) member?.open?.resolve(answer)
+  }
+
+  /** Closes the link after its last session. */
+  retire(): void {
+    this.#isRetired = true
+    if (this.#members.size === 0) this.close()
   }
 
   close(): void {

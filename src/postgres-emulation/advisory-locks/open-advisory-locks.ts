@@ -79,19 +79,30 @@ export async function openAdvisoryLocks(deps: AdvisoryLocksDeps): Promise<Adviso
     }
     const open = async (peerId: string): Promise<KeeperLink> => {
       const stream = await mesh.open(peerId, LOCKS_PROTOCOL, AbortSignal.timeout(OPEN_TIMEOUT_MS))
-      return new KeeperLink(nameOf(peerId), (link) =>
+      const ended = new AbortController()
+      const forget = (): void => {
+        if (!ended.signal.aborted) opening.delete(peerId)
+        ended.abort()
+      }
+      const opened = new KeeperLink(nameOf(peerId), (link) =>
         overStream(
           stream,
           decodeAnswer,
           track<LockAnswer>(peerId, {
             handle: (answer) => link.handle(answer),
             close: () => {
-              opening.delete(peerId)
+              forget()
               link.close()
             },
           }),
         ),
       )
+      const retire = (): void => {
+        forget()
+        opened.retire()
+      }
+      stream.replaced?.addEventListener('abort', retire, { signal: ended.signal })
+      return opened
     }
     await mesh.handle(
       LOCKS_PROTOCOL,

@@ -2,7 +2,7 @@
  * Follows the block with which the relay holds a pooler's server session between a client's
  * transactions, and asks the server whether it can be let go.
  */
-import type { LinkState } from '../../engines/postgres/links/server-link.ts'
+import { type LinkState, serverVersionOf } from '../../engines/postgres/links/server-link.ts'
 import { readState, RESET_QUERY, settingsQuery } from '../state/session-state.ts'
 import { type Question, type SessionTracker, UNREPORTED } from '../state/session-tracker.ts'
 import { keptByPooler } from './carried-settings.ts'
@@ -127,7 +127,7 @@ export class ServerHold {
   #ask(): Question {
     const { tracker, link } = this.#deps
     const session = this.#session
-    const sql = `${tracker.stateQuery}; ${RESET_QUERY}; UNLISTEN *; COMMIT AND CHAIN`
+    const sql = `${tracker.stateQuery(link)}; ${RESET_QUERY}; UNLISTEN *; COMMIT AND CHAIN`
     return this.#question(sql, (value) => {
       const state = readState(value)
       if (session.hasNewSettings) tracker.handleSharedSettings(state, link)
@@ -140,8 +140,7 @@ export class ServerHold {
   /** Gives the pooler back the settings that it keeps, and the session unless that is pinned. */
   #settle(): Question {
     const settings = settingsQuery(keptByPooler(this.#deps.tracker.settings))
-    const version = Number.parseInt(this.#deps.link.reported.get('server_version') ?? '', 10)
-    const keep = version >= 17 ? KEEP_SINCE_17 : KEEP
+    const keep = serverVersionOf(this.#deps.link) >= 17 ? KEEP_SINCE_17 : KEEP
     return this.#question(`${settings}; SELECT 1; ${this.pin === null ? 'COMMIT' : keep}`, () => {
       this.#step = this.pin === null ? 'none' : 'keep'
     })

@@ -33,23 +33,33 @@ export function lastvalQuery(withVersion: boolean): string {
   return `${READ_LASTVAL}; SELECT pg_catalog.concat(${withVersion ? CODE_VERSION : "''"}, ' ', pg_catalog.current_setting('reedbase_relay.lastval', true))`
 }
 
+/** Whether the login's own user may change the listed setting. Rights to one exist since 15. */
+const maySet = (serverVersion: number): string =>
+  `(SELECT ${serverVersion >= 15 ? "pg_catalog.has_parameter_privilege(oid, listed.name, 'SET')" : 'rolsuper'} FROM pg_catalog.pg_roles, pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) WHERE oid = usesysid)`
+
 /** State that pins a session to its connection. The first match is reported. */
-const PINS = {
+const pinsAt = (serverVersion: number): Readonly<Record<string, string>> => ({
   'a temporary table': `EXISTS (SELECT FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND refobjid = pg_catalog.pg_my_temp_schema() AND objid IS DISTINCT FROM pg_catalog.to_regclass('${LASTVAL_SEQUENCE}'))`,
   'an advisory lock': `EXISTS (SELECT FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid())`,
   'a cursor WITH HOLD': `EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE is_holdable)`,
   // The right may be that of a role or a function. No connection with temporary tables takes
   // `temp_buffers`.
-  'a setting that another connection may refuse': `EXISTS (SELECT FROM listed WHERE source = 'session' AND (name = 'temp_buffers' OR context <> 'user' AND NOT (SELECT rolsuper FROM pg_catalog.pg_roles, pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) WHERE oid = usesysid)))`,
+  'a setting that another connection may refuse': `EXISTS (SELECT FROM listed WHERE source = 'session' AND (name = 'temp_buffers' OR context <> 'user' AND NOT ${maySet(serverVersion)}))`,
   PREPARE: `EXISTS (SELECT FROM pg_catalog.pg_prepared_statements WHERE from_sql)`,
-} as const
+})
 
 /**
  * Returns the query for a session's state. `settingNames` lists settings of extensions and
  * applications, which `pg_settings` leaves out. `version` is an expression.
  */
-export function stateQuery(settingNames: Iterable<string>, version: string): string {
-  const pins = Object.entries(PINS).map(([name, test]) => `CASE WHEN ${test} THEN '${name}' END`)
+export function stateQuery(
+  settingNames: Iterable<string>,
+  version: string,
+  serverVersion: number,
+): string {
+  const pins = Object.entries(pinsAt(serverVersion)).map(
+    ([name, test]) => `CASE WHEN ${test} THEN '${name}' END`,
+  )
   return `${READ_LASTVAL}; WITH listed AS MATERIALIZED (SELECT name, setting, source, context FROM pg_catalog.pg_settings) SELECT ${hexJson(`
 'version', ${version},
 'settings', (SELECT pg_catalog.json_object_agg(name, setting) FROM (

@@ -8,6 +8,7 @@ import {
   handleDiscarded,
   isStandby,
   type LinkState,
+  serverVersionOf,
 } from '../../engines/postgres/links/server-link.ts'
 import { Effect } from '../../engines/postgres/statements/code-map.ts'
 import {
@@ -212,9 +213,10 @@ export class SessionTracker {
     this.#mustRestore = true
   }
 
-  get stateQuery(): string {
+  stateQuery(link: LinkState): string {
     const { map, stateVersion } = this.#code
-    return stateQuery(new Set([...this.#settingNames, ...(map?.settingNames ?? [])]), stateVersion)
+    const names = new Set([...this.#settingNames, ...(map?.settingNames ?? [])])
+    return stateQuery(names, stateVersion, serverVersionOf(link))
   }
 
   #track(setting: string): void {
@@ -390,7 +392,7 @@ export class SessionTracker {
     if (this.#has(Effect.runs)) this.#handleTraces(link)
     this.#isAsking = true
     return {
-      sql: this.stateQuery,
+      sql: this.stateQuery(link),
       finish: (value) => {
         this.#isAsking = false
         this.#mustAsk = false

@@ -98,6 +98,11 @@ export class ClientConnection implements QueryConnection {
     return this.#idleTimer !== null && !this.#closed
   }
 
+  /** See `ByteStream.replaced`. */
+  get isReplaced(): boolean {
+    return this.#stream?.replaced?.aborted === true
+  }
+
   /** Whether the transaction began on this stream. The server takes its steps on no other. */
   hasBegun(id: string): boolean {
     return this.#transactions.has(id) || this.#endedTransactions.get(id) === true

@@ -36,6 +36,8 @@ export class QueryConnections {
   readonly #compression: Compression | null
   readonly #connections = new Map<string, ClientConnection>()
   readonly #direct = new Map<string, ClientConnection>()
+  /** Streams that take no new work, with their targets. Each closes once it is idle. */
+  readonly #replaced = new Map<ClientConnection, string>()
   readonly #loadHandlers: PeerLoadHandler[] = []
   #closed = false
 
@@ -108,7 +110,11 @@ export class QueryConnections {
 
   /** Queries to a target that have not ended. Open transactions count only during a statement. */
   inFlight(target: string): number {
-    return (this.#connections.get(target)?.working ?? 0) + (this.#direct.get(target)?.working ?? 0)
+    let count =
+      (this.#connections.get(target)?.working ?? 0) + (this.#direct.get(target)?.working ?? 0)
+    if (this.#replaced.size > 0)
+      for (const [{ working }, to] of this.#replaced) if (to === target) count += working
+    return count
   }
 
   /** Subscribes to the load that each response reports for the node that ran the query. */
@@ -121,17 +127,26 @@ export class QueryConnections {
     reason = new MeshError('ERR_NODE_STOPPED', 'the query client was closed'),
   ): Promise<void> {
     this.#closed = true
-    const all = [...this.#connections.values(), ...this.#direct.values()]
+    const all = [...this.#connections.values(), ...this.#direct.values(), ...this.#replaced.keys()]
     await Promise.all(all.map((connection) => connection.close(reason)))
   }
 
   #connection(target: string, transactionId?: string): ClientConnection {
     const first = this.#connections.get(target)
-    if (transactionId !== undefined && first?.hasBegun(transactionId) === true) return first
     const direct = this.#direct.get(target)
-    if (direct?.isReady === true) return direct
-    if (first !== undefined && !first.isClosed) return first
+    if (transactionId !== undefined)
+      for (const connection of [first, direct, ...this.#replaced.keys()])
+        if (connection?.hasBegun(transactionId) === true) return connection
+    if (direct?.isReplaced === true) this.#setAside(this.#direct, target)
+    else if (direct?.isReady === true) return direct
+    if (first?.isReplaced === true) this.#setAside(this.#connections, target)
+    else if (first?.isClosed === false) return first
     return this.#open(this.#connections, target, this.#deps.open)
+  }
+
+  #setAside(table: Map<string, ClientConnection>, target: string): void {
+    this.#replaced.set(table.get(target) as ClientConnection, target)
+    table.delete(target)
   }
 
   #open(
@@ -153,6 +168,7 @@ export class QueryConnections {
       },
       onClosed: () => {
         if (table.get(target) === connection) table.delete(target)
+        this.#replaced.delete(connection)
       },
     })
     table.set(target, connection)

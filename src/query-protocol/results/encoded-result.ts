@@ -18,9 +18,13 @@ export type ResultFormat = (typeof RESULT_FORMATS)[number]
 /** Every format, as a mask of bits by the format's index. */
 export const ALL_FORMATS = (1 << RESULT_FORMATS.length) - 1
 
+export function takesFormat(formats: number, format: ResultFormat): boolean {
+  return (formats & (1 << RESULT_FORMATS.indexOf(format))) !== 0
+}
+
 /** Whether a reader takes rows as a PostgreSQL server sends them. `formats`: its mask, if any. */
 export function takesServerRows(formats: number | undefined): boolean {
-  return formats !== undefined && (formats & (1 << RESULT_FORMATS.indexOf('postgres'))) !== 0
+  return formats !== undefined && takesFormat(formats, 'postgres')
 }
 
 export interface EngineBatch {

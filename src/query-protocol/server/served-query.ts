@@ -5,7 +5,8 @@
 import { MeshError, toMeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
 import type { StreamRemote } from '../../base/streams/streams.ts'
-import type { EngineBatch } from '../results/encoded-result.ts'
+import type { Conversion } from '../results/conversion.ts'
+import { type EngineBatch, takesFormat } from '../results/encoded-result.ts'
 import { encodeEnd, encodeFrame, encodeResponse } from '../wire/messages.ts'
 import { encodeFailure } from '../wire/failures.ts'
 import { FRAME_BYTES_MAX } from '../../base/streams/framing.ts'
@@ -59,6 +60,7 @@ export class ServedQuery {
   /** The direct stream that replaces `#bulk` before the next batch. */
   #nextBulk: BulkSender | null = null
   #compressing: CompressingSender | null = null
+  #conversion: Conversion | null = null
   #onAttached: (() => void) | null = null
 
   constructor(host: QueryHost, { id, request, inlineBytes, frameBytes }: ServedQueryOptions) {
@@ -150,6 +152,13 @@ export class ServedQuery {
       this.#write?.handleAnswer()
       this.#chooseCompression(response)
       batches = response.batches[Symbol.asyncIterator]()
+      const { formats } = this.#request
+      // Batches that another node has compressed pass unread.
+      if (formats && !takesFormat(formats, response.format) && !response.compression)
+        this.#conversion = (await import('../results/conversion.ts')).conversionOf(
+          response,
+          formats,
+        )
       // The head is the whole response to a `begin`, which has no batches and ends with the
       // transaction.
       if (this.#request.transaction?.step === 'begin' && this.#stopped === null)
@@ -163,7 +172,7 @@ export class ServedQuery {
           batches = null
           break
         }
-        const sending = this.#take(response, next.value)
+        const sending = this.#take(response, this.#conversion?.convert(next.value) ?? next.value)
         // Most results are small, and a needless await would take as long as encoding the response.
         if (sending !== null) await sending
       }
@@ -269,8 +278,8 @@ export class ServedQuery {
     const frame = encodeResponse(
       this.id,
       {
-        format: response.format,
-        header: response.header,
+        format: (this.#conversion ?? response).format,
+        header: (this.#conversion ?? response).header,
         warnings: response.warnings,
         route,
         compression: this.#compressionOf(response, end),

@@ -326,7 +326,7 @@ describe('a node in a program', () => {
     ],
     [
       'thresholds by which overload could never end',
-      { databases: { a: { engine: engineOf('a'), cpuThreshold: 4 } } },
+      { databases: { a: { engine: engineOf('a'), cpuThreshold: 4, overloadLeaveMargin: 6 } } },
       {},
       'ERR_OPTION_INVALID',
       /must be below cpuThreshold/,

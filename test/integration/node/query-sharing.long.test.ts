@@ -22,7 +22,7 @@ beforeAll(async () => {
   const databases = { d: { engine: 'obedient', settings: { role: 'primary' } } }
   const shares = { cacheSize: '1MB', cacheAge: '1h', coalesce: true }
   ;[sharing, narrow] = await Promise.all([
-    mesh.start('sharing', { ...shares, databases }),
+    mesh.start('sharing', { ...shares, databases, labels: ['first'] }),
     mesh.start('narrow', {
       inFlightMax: 1,
       routing: { gate: { waitingMax, waitingPerClassMax } },
@@ -93,6 +93,21 @@ describe('a cached result', () => {
       hits: before.hits,
       started: before.started + 1,
     })
+  })
+
+  it('answers the reads that other nodes forward', async () => {
+    const entries = await Promise.all(
+      ['east', 'west'].map((name) => mesh.start(name, { seeds: sharing.seeds })),
+    )
+    await mesh.settle([sharing, replica, ...entries])
+    const started = async () => (await sharing.engine()).started + (await replica.engine()).started
+    const read = (entry: EngineNode) =>
+      entry.ask('SELECT * FROM popular', { route: { label: 'first' } })
+    await until('both to know the primary', () => Promise.all(entries.map(read)).catch(() => null))
+    const [before, hits] = [await started(), (await sharingCounters(sharing)).hits]
+    for (const entry of entries)
+      expect(await read(entry)).toMatchObject({ node: 'sharing', route: { decision: 'forward' } })
+    expect([await started(), (await sharingCounters(sharing)).hits]).toEqual([before, hits + 2])
   })
 
   it('is not used for a read with max-staleness', async () => {

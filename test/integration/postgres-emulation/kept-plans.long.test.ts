@@ -6,11 +6,13 @@ import { DuckDBInstance } from '@duckdb/node-api'
 import fc from 'fast-check'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import { createNode } from '../../../src/index.ts'
 import type { StatementPlan } from '../../../src/postgres-emulation/catalog/types.ts'
 import { ColumnTypes } from '../../../src/postgres-emulation/dialect/column-types.ts'
 import { PlanInputs } from '../../../src/postgres-emulation/dialect/plans/plan-inputs.ts'
 import { Planner } from '../../../src/postgres-emulation/dialect/planner.ts'
+import { verifierOfPassword } from '../../../src/servers/postgres/login/password.ts'
 import { freePort } from '../../support/processes/free-port.ts'
 
 const COLUMNS = `id int PRIMARY KEY, big bigint, price numeric(8, 2), name text, code char(3),
@@ -26,6 +28,7 @@ const SCHEMA = [
   'CREATE SCHEMA ann',
   'CREATE TABLE ann.t (id numeric(4, 1), name date)',
 ]
+const USERS = ['mesh', 'ann', 'reader']
 const NUMBERS = ['1', '2', '0', '-1', '01', '1.5', '1.50', '1.505', '5000000000', 'x', null]
 const TEXTS = ['a', 'a ', 'abc', 'abc ', '', "it's", '%', '\\a', 'sad', 'fine', '$.a', '1', null]
 const TIMES = [
@@ -83,7 +86,7 @@ const statement = fc
     fc.record({ sql: fc.constant(sql), values: fc.constant(values), isLiteral: fc.boolean() }),
   )
 const step = fc.record({
-  user: fc.constantFrom(0, 0, 1),
+  user: fc.constantFrom(0, 0, 1, 2),
   value: fc.nat(),
   before: fc.oneof(
     { weight: 12, arbitrary: fc.constant(null) },
@@ -105,7 +108,13 @@ beforeAll(async () => {
     ...{ dataDir: join(folder, 'data'), listen: '127.0.0.1:0', postgres: { listen } },
     databases: { shop: { path, role: 'primary', threads: 1 } },
   })
-  clients = ['mesh', 'ann'].map((user) => new pg.Client(`postgres://${user}@${listen}/shop`))
+  const verifier = await verifierOfPassword('secret')
+  for (const name of USERS) {
+    const access = { verifier, writes: name !== 'reader', databases: 'all' } as const
+    const command = { action: 'add', name, access } as const
+    await callControlOnce({ dataDir: join(folder, 'data') }, { method: 'users-change', command })
+  }
+  clients = USERS.map((user) => new pg.Client(`postgres://${user}:secret@${listen}/shop`))
   for (const client of clients) await client.connect()
   for (const sql of SCHEMA) await clients[0]!.query(sql)
 })
@@ -131,7 +140,7 @@ it('warns of a negative position, also after a positive one', async () => {
   expect(notices).toEqual([expect.stringContaining('a negative subscript')])
 })
 
-it('across values, settings, users and changes of the schema', async () => {
+it('across values, settings, rights and changes of the schema', async () => {
   const plans = vi.spyOn(Planner.prototype, 'plan')
   const version = vi.spyOn(ColumnTypes.prototype, 'version', 'get')
   const recordings = vi.spyOn(PlanInputs.prototype, 'record')
@@ -166,6 +175,8 @@ it('across values, settings, users and changes of the schema', async () => {
       const anew = await run(client, text, given)
       version.mockReset()
       expect(kept).toEqual(anew)
+      if (USERS[user] === 'reader' && sql.startsWith('UPDATE'))
+        expect(kept.answer).toHaveProperty('code')
     }
     for (const client of clients) await client.query('DISCARD ALL')
   })

@@ -97,6 +97,21 @@ describe.skipIf(postgresBin === null)('balancing', () => {
     await rm(folder, { recursive: true, force: true })
   })
 
+  it('moves a session with a superuser setting that its role was granted', async () => {
+    await primary.sql(`CREATE ROLE granted LOGIN IN ROLE pg_monitor, pg_read_all_data, pg_write_all_data;
+      GRANT SET ON PARAMETER commit_delay TO granted`)
+    await until('the role', async () => (await replica.sql("SELECT to_regrole('granted')")) !== '')
+    const hosts = `127.0.0.1:${replica.port},127.0.0.1:${primary.port}`
+    await start('granted', `postgres://granted@${hosts}/postgres?servers=all`)
+    const { session, isMoved } = await openAt('granted')
+    await session.require('SET commit_delay = 7')
+    await until('a read at the replica', isMoved)
+    const write = "INSERT INTO imported VALUES (1) RETURNING current_setting('commit_delay')"
+    expect(await session.require(write)).toEqual(['7'])
+    await nodes.get('granted')!.node.stop('test')
+    nodes.delete('granted')
+  })
+
   const RAISE = 'UPDATE counter SET n = n + 1'
   const COMMITS = [
     [RAISE],

@@ -4,10 +4,12 @@
  * in what really came, with any figures. Others may stand between them.
  */
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { CommandResult } from './nodes.ts'
+import { collectWarnings, watchLogsIn } from './warnings.ts'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 
@@ -69,6 +71,7 @@ export class GuideShell {
       `#!/bin/sh\nexec '${process.execPath}' '${join(root, 'bin/rdb.js')}' "$@"\n`,
     )
     await chmod(join(binFolder, 'rdb'), 0o755)
+    watchLogsIn(options.folder)
     return new GuideShell(options, binFolder)
   }
 
@@ -98,11 +101,9 @@ export class GuideShell {
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       stderr += text
     })
-    return await new Promise((resolve, reject) =>
-      child.once('error', reject).once('close', (code) => {
-        resolve({ code, stdout, stderr })
-      }),
-    )
+    const [code] = (await once(child, 'close')) as [number | null]
+    collectWarnings()
+    return { code, stdout, stderr }
   }
 }
 

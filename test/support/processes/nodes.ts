@@ -18,6 +18,7 @@ import {
 } from '../../../src/monitoring/events/views.ts'
 import type { MemberEventView, MemberView } from '../../../src/mesh/membership/views.ts'
 import type { NodesView } from '../../../src/databases/views.ts'
+import { collectWarnings, watchLogsIn } from './warnings.ts'
 
 const rdbPath = fileURLToPath(new URL('../../../bin/rdb.js', import.meta.url))
 
@@ -227,6 +228,7 @@ export class TestMesh {
   static async create(): Promise<TestMesh> {
     const mesh = new TestMesh(await mkdtemp(join(tmpdir(), 'reedbase-test-')))
     await addKey(join(mesh.folder, 'key'), generateKey(), { use: true })
+    watchLogsIn(mesh.folder)
     return mesh
   }
 
@@ -324,6 +326,7 @@ export class TestMesh {
   }
 
   async stop(): Promise<void> {
+    collectWarnings()
     for (const node of this.nodes) if (!node.hasExited) node.child.kill('SIGKILL')
     await Promise.all(this.nodes.map(({ exited }) => exited))
     // The engines of a killed node may still write for a moment.

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { addressOf } from '../../../scripts/lab/addresses.ts'
 import type { LabNetwork } from '../../../scripts/lab/network.ts'
 import { GuideShell } from './guide-shell.ts'
+import { watchLogsIn } from './warnings.ts'
 
 const checkout = fileURLToPath(new URL('../../..', import.meta.url))
 
@@ -83,6 +84,7 @@ export async function bootRootHost(
     await writeFile(`/proc/${init.pid}/root/usr/local/bin/${name}`, `#!/bin/bash -e\n${script}\n`, {
       mode: 0o755,
     })
+  watchLogsIn(`/proc/${init.pid}/root/var/lib`)
   // As after a login, the runtime folder is root's own.
   const login = [
     `HOME=${home}`,

@@ -3,6 +3,7 @@
  * range is refused, never clamped.
  */
 import { MeshError } from '../../errors.ts'
+import { followGiven, type Order } from './following-defaults.ts'
 
 export interface OptionRange {
   readonly unit: 'ms' | 'percent' | 'count' | 'bytes' | 'ratio' | 'per-second'
@@ -35,7 +36,7 @@ export const rate = inUnit('per-second')
 
 /**
  * Checks `input`, adds the defaults and freezes the result. `component` names the options in
- * errors.
+ * errors. Defaults give way to keep the `orders`, which the caller checks for given values.
  *
  * @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID
  */
@@ -43,6 +44,7 @@ export function completeOptions<Name extends string>(
   component: string,
   ranges: Readonly<Record<Name, OptionRange>>,
   input: Readonly<Partial<Record<Name, number>>>,
+  orders: ReadonlyArray<Order<NoInfer<Name>>> = [],
 ): Readonly<Record<Name, number>> {
   const unknown = Object.keys(input).find((name) => !Object.hasOwn(ranges, name))
   if (unknown !== undefined)
@@ -61,5 +63,5 @@ export function completeOptions<Name extends string>(
     }
     complete[name] = value
   }
-  return Object.freeze(complete)
+  return followGiven(complete, (name) => input[name] !== undefined, orders)
 }

@@ -67,6 +67,10 @@ export class MovableStream implements CarrierStream {
     return this.#writing.meter
   }
 
+  get replaced(): AbortSignal | undefined {
+    return this.#writing.replaced
+  }
+
   get canMove(): boolean {
     return this.#second === null && this.#ended.size === 0 && !this.#isClosing
   }

@@ -53,7 +53,8 @@ export class Multiplexer implements Carrier, FrameHandler {
    * substream was given up, and nothing has arrived since it last sent.
    */
   get takesMore(): boolean {
-    return !this.#isClosed && !this.#isDoubted && this.#lastId < ID_MAX
+    const isReplaced = this.stream.replaced?.aborted === true
+    return !this.#isClosed && !this.#isDoubted && !isReplaced && this.#lastId < ID_MAX
   }
 
   open(): ByteStream {

@@ -11,7 +11,7 @@ const SMALL_BYTES_MAX = 4 << 10
 const CREDIT_BYTES_MIN = WINDOW_BYTES / 4
 
 export interface Carrier {
-  readonly stream: Pick<ByteStream, 'remote' | 'meter'>
+  readonly stream: Pick<ByteStream, 'remote' | 'meter' | 'replaced'>
   sendData(id: number, bytes: Uint8Array): void
   sendControl(kind: number, id: number, bytes?: number): void
   /** Returns true if the carrier is full. It calls `handleRoom` of the substream later. */
@@ -61,6 +61,10 @@ export class Substream implements ByteStream {
   }
 
   // --- sending
+
+  get replaced(): AbortSignal | undefined {
+    return this.#carrier.stream.replaced
+  }
 
   send(bytes: Uint8Array): boolean {
     if (this.#closed !== null || this.#ending !== null) return false

@@ -1,4 +1,5 @@
 /** `rdb restart`: restarts the local node, or all nodes one after the other. */
+import { RESTART_WAITS } from '../../../node/restarts/core/plan.ts'
 import type { Command } from 'commander'
 import { anySignal } from '../../../base/any-signal.ts'
 import type { ArgumentsOf } from '../../../base/control/methods.ts'
@@ -18,7 +19,6 @@ import { followRestart, restartText } from './restart-progress.ts'
 import { watchdogSignal } from '../../../base/process/watchdog.ts'
 import { findRunningOrStopped, isStopped, startStopped } from './restart-stopped.ts'
 
-const waits = { pauseMs: 2_000, awayMs: 120_000 } as const
 const KEYS_NOTE =
   "note: A restart does not pass on this shell's AWS_* variables. To change them for an archive, stop the node and start it again.\n"
 
@@ -38,11 +38,11 @@ export function configureRestart(command: Command, context: CliContext): void {
     .option('--nodes <names>', 'restart these nodes, one at a time, with commas between them')
     .option(
       '--pause <duration>',
-      `time between the return of a node and the next restart (default ${formatDuration(waits.pauseMs)})`,
+      `time between the return of a node and the next restart (default ${formatDuration(RESTART_WAITS.pauseMs)})`,
     )
     .option(
       '--timeout <duration>',
-      `how long a node may be away (default ${formatDuration(waits.awayMs)})`,
+      `how long a node may be away (default ${formatDuration(RESTART_WAITS.awayMs)})`,
     )
     .option('--upgrade', 'each node first runs the upgradeCommand of its own configuration')
     .option('--status', 'show the last restart of several nodes')
@@ -139,7 +139,7 @@ async function restartHere(
   { upgrade, timeout, json, change }: RestartFlags & { readonly change: FlagChange | null },
   { modules, stdout, wallMs }: CliContext,
 ): Promise<void> {
-  const awayMs = timeout === undefined ? waits.awayMs : durationFlag('--timeout', timeout)
+  const awayMs = timeout === undefined ? RESTART_WAITS.awayMs : durationFlag('--timeout', timeout)
   const write = async (text: string): Promise<void> => {
     if (json !== true) await stdout.write(text)
   }
@@ -199,8 +199,9 @@ function orderOf({
 }: RestartFlags): ArgumentsOf<ControlMethods['restart-nodes']>[0] {
   return {
     nodes: nodes === undefined ? null : nodes.split(',').map((name) => name.trim()),
-    pauseMs: pause === undefined ? waits.pauseMs : durationFlag('--pause', pause, { minMs: 0 }),
-    awayMsMax: timeout === undefined ? waits.awayMs : durationFlag('--timeout', timeout),
+    pauseMs:
+      pause === undefined ? RESTART_WAITS.pauseMs : durationFlag('--pause', pause, { minMs: 0 }),
+    awayMsMax: timeout === undefined ? RESTART_WAITS.awayMs : durationFlag('--timeout', timeout),
     upgrade: upgrade === true,
   }
 }

@@ -107,14 +107,21 @@ export async function openTakeover(deps: TakeoverDeps): Promise<Takeover> {
 
   const serve = async (stream: ByteStream): Promise<void> => {
     const { remote } = stream
-    const { answerOn } = await load()
+    const { answerOn, answerInquiry } = await load()
     if (remote.kind !== 'peer') throw new Error('only peers have copies')
     answerOn(stream, {
       answer: async (question) => {
-        const replica = replicaOf(databases.get(question.message.database))
+        const { message } = question
+        const replica = replicaOf(databases.get(message.database))
+        if (message.type === 'reach')
+          return await answerInquiry(
+            message,
+            replica?.lease ?? null,
+            meshOf(message.database, deps),
+          )
         const successor = replica === null ? undefined : successors.get(replica)
         if (successor === undefined) throw new Error('it has no copy that could take over')
-        return await successor.answer(remote.peerId, question)
+        return await successor.answer(remote.peerId, { ...question, message })
       },
       onDropped: () => counters.dropped++,
       onEnded: () => streams.delete(stream),
@@ -222,6 +229,8 @@ function meshOf(database: string, deps: TakeoverDeps): TakeoverMesh {
     agreement: coordination.agreement,
     coordination: () => coordinationOf(deps),
     lackOfVoters: () => lackOfVoters(coordination),
+    voters: () => coordination.group.belonging.group?.voters ?? [],
+    yieldLead: () => coordination.group.handOver(),
     followers: (identity) =>
       peers
         .copies()

@@ -32,7 +32,10 @@ export class Receiver {
   }
 
   /** @throws Error with the reason why the copy cannot be synchronous */
-  async receive(question: Exclude<Question, { type: 'poll' }>, bytes: Uint8Array): Promise<Answer> {
+  async receive(
+    question: Extract<Question, { type: 'log' | 'state' }>,
+    bytes: Uint8Array,
+  ): Promise<Answer> {
     const follower = this.#follower
     if (question.type === 'state') {
       const { run, sequence } = question

@@ -6,7 +6,7 @@ import type { Clock } from '../../../base/time/clock.ts'
 import { readLogAfter } from '../source/log-end.ts'
 import type { Source } from '../source/source.ts'
 import { isSameLog, type LogPlace } from './core/log-tail.ts'
-import type { SyncLink } from './sync-link.ts'
+import { PADDING, type SyncLink } from './sync-link.ts'
 import type { Answer, Question } from './wire.ts'
 
 /** A round fails after this long without progress, or in all. */
@@ -42,7 +42,8 @@ export class Shipper {
       Math.min(progress.atMs + ROUND_MS_MAX.stalled, startedMs + ROUND_MS_MAX.whole)
     while (clock.nowMs() < limitMs()) {
       const { run } = source.history
-      const { doneBytes = 0, ...held } = await this.#ask({ type: 'state', database, run, sequence })
+      const question = { type: 'state', database, run, sequence } as const
+      const { doneBytes = 0, ...held } = await this.#ask(question, PADDING)
       if (held.place.run === run && held.sequence >= sequence) return
       if (doneBytes > progress.doneBytes) progress = { doneBytes, atMs: clock.nowMs() }
     }

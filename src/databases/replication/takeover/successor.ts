@@ -12,13 +12,14 @@ import type { Frame } from '../wire/messages.ts'
 import type { RecordRequest } from './core/known-record.ts'
 import { isInForce, type WriterRecord } from './core/record.ts'
 import { byFreshness, type Rival, yieldOf } from './core/succession.ts'
-import { SuccessorMachine } from './core/successor-machine.ts'
+import { type SuccessorEffect, SuccessorMachine } from './core/successor-machine.ts'
+import { inquire } from './inquiry.ts'
 import { keepAside } from './keep-aside.ts'
 import { promote } from './promote.ts'
 import { Receiver } from './receiver.ts'
 import { deposedIn } from './step-down.ts'
 import { StoredRecord } from './stored-record.ts'
-import { ANSWER_MS, SyncLink } from './sync-link.ts'
+import { ANSWER_MS, askOnce } from './sync-link.ts'
 import type { TakeoverMesh } from './types.ts'
 import type { Answer, Question } from './wire.ts'
 
@@ -103,7 +104,7 @@ export class Successor {
     // A primary that has given up its lease would not notice a challenge.
     if (record !== null && !isInForce(record.policy)) this.#machine.cancelForce()
     for (const effect of this.#machine.next(mesh.clock.nowMs(), observed))
-      background(effect.kind === 'poll' ? this.#poll() : this.#askRecord(effect))
+      background(this.#perform(effect))
     this.#timer.rearm()
     if (this.#work !== null || record === null) return
     if (this.#machine.isGranted(held)) this.#begin(this.#promote(record))
@@ -113,7 +114,10 @@ export class Successor {
   }
 
   /** @throws Error with the reason for a refusal */
-  async answer(peerId: string, { message, bytes }: Frame<Question>): Promise<Answer> {
+  async answer(
+    peerId: string,
+    { message, bytes }: Frame<Exclude<Question, { type: 'reach' }>>,
+  ): Promise<Answer> {
     if (message.type === 'poll') {
       const rival = this.#asRival()
       if (rival === null) throw new Error('it cannot take over')
@@ -175,6 +179,21 @@ export class Successor {
       throw new Error('it is taking over the writes')
   }
 
+  #perform(effect: SuccessorEffect): Promise<void> {
+    if (effect.kind === 'poll') return this.#poll()
+    return effect.kind === 'inquire' ? this.#inquire(effect.writer) : this.#askRecord(effect)
+  }
+
+  async #inquire(writer: string): Promise<void> {
+    const { replica, mesh } = this.#deps
+    const findings = await inquire({ type: 'reach', database: replica.database, writer }, mesh)
+    // The primary can neither renew its lease nor unlist this follower through a leader that it
+    // does not reach.
+    const mayYield = findings !== 'unreached' && this.#machine.isStillSilent
+    this.#machine.handleFindings(findings, mayYield && mesh.yieldLead())
+    this.refresh()
+  }
+
   async #askRecord(request: RecordRequest): Promise<void> {
     const { mesh } = this.#deps
     const answer = await this.#stored.ask(request, this.#closing.signal)
@@ -194,9 +213,8 @@ export class Successor {
   async #poll(): Promise<void> {
     const { replica, identity, mesh } = this.#deps
     const asked = mesh.followers(identity).map(async ({ peerId }) => {
-      const link = new SyncLink(peerId, mesh)
       const question = { type: 'poll', database: replica.database } as const
-      return { ...(await link.ask(question).finally(() => link.close())), peerId }
+      return { ...(await askOnce(peerId, mesh, question)), peerId }
     })
     // A follower that does not answer cannot take over either.
     const rivals = (await Promise.allSettled(asked)).flatMap((one) =>

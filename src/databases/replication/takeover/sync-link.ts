@@ -11,6 +11,8 @@ import { type Answer, answerSchema, type Question, questionSchema } from './wire
 /** A follower holds a question for a quarter of this at most. */
 export const ANSWER_MS = 2_000
 const REASON_CHARACTERS_MAX = 2_000
+/** Fills several packets, so that a path which loses large ones fails like a broken one. */
+export const PADDING = new Uint8Array(4_096)
 
 export class SyncLink {
   readonly peerId: string
@@ -26,7 +28,8 @@ export class SyncLink {
 
   /** @throws Error with the reason, after which the link is closed */
   async ask(question: Question, bytes?: Uint8Array): Promise<Answer> {
-    const { writer } = this.#stream ?? (await this.#connect(question.database))
+    const { writer } =
+      this.#stream?.isReplaced === false ? this.#stream : await this.#connect(question.database)
     if (this.#failure !== null) throw this.#failure
     const timer = this.#mesh.clock.setTimer(ANSWER_MS, () => this.close(silentError()))
     this.#asked = Promise.withResolvers()
@@ -54,19 +57,33 @@ export class SyncLink {
       streams.openDirect(this.peerId, ROUNDS_PROTOCOL, opening),
     )
     stream.meter?.assign('replication', database)
-    this.#stream = new MessageStream(stream)
-    if (this.#failure !== null) this.#stream.close(this.#failure)
-    this.#stream.listen({
+    const [former, opened] = [this.#stream, new MessageStream(stream)]
+    this.#stream = opened
+    former?.close()
+    if (this.#failure !== null) opened.close(this.#failure)
+    opened.listen({
       decode: (frame) => decodeFrame(frame, answerSchema),
       onMessage: ({ message }) => {
         if (this.#asked === null) throw new Error('it has answered without a question')
         this.#asked.resolve(message)
         this.#asked = null
       },
-      onClose: (reason) => this.close(reason),
+      onClose: (reason) => {
+        if (this.#stream === opened) this.close(reason)
+      },
     })
-    return this.#stream
+    return opened
   }
+}
+
+/** Asks a peer one question on a stream of its own. @throws Error with the reason */
+export function askOnce(
+  peerId: string,
+  mesh: Pick<TakeoverMesh, 'streams' | 'clock'>,
+  ...question: Parameters<SyncLink['ask']>
+): Promise<Answer> {
+  const link = new SyncLink(peerId, mesh)
+  return link.ask(...question).finally(() => link.close())
 }
 
 export interface AnswerDeps {
@@ -88,7 +105,8 @@ export function answerOn(stream: ByteStream, { answer, onDropped, onEnded }: Ans
     })
     await writer.flushed()
     isAnswering = false
-    writer.push(encodeHead(answered))
+    const echo = question.message.type === 'state' ? [question.bytes] : []
+    writer.push(Buffer.concat([encodeHead(answered), ...echo]))
   }
   messages.listen({
     decode: (frame) => decodeFrame(frame, questionSchema),

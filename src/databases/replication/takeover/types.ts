@@ -21,6 +21,10 @@ export interface TakeoverMesh extends Pick<
   readonly coordination: () => 'open' | 'none' | 'unknown'
   /** Why coordination cannot decide a takeover; null if it can. */
   readonly lackOfVoters: () => string | null
+  /** The PeerIds of the group's voters. Empty with etcd. */
+  readonly voters: () => readonly string[]
+  /** Passes the lead of the group to another voter. Returns false unless this node leads. */
+  readonly yieldLead: () => boolean
   /** The other copies that are up and follow the database with this identity. */
   readonly followers: (identity: string) => Array<Contender & NamedNode>
   readonly statusOf: (writer: string) => Observation['writer']

@@ -40,10 +40,12 @@ const database = z.string().max(64)
 export const questionSchema = z.discriminatedUnion('type', [
   /** The bytes of the frame continue the log at this place. */
   z.object({ type: z.literal('log'), database, place: placeSchema }),
-  /** The follower is to fetch this state, or a later one. */
+  /** The follower is to fetch this state, or a later one. The answer repeats the frame's bytes. */
   z.object({ type: z.literal('state'), database, run, sequence }),
   /** Another follower asks how fit this one is for the writes. */
   z.object({ type: z.literal('poll'), database }),
+  /** A follower asks a voter how this writer is, and the voter asks the writer the same. */
+  z.object({ type: z.literal('reach'), database, writer: node.shape.peerId }),
 ])
 
 export const answerSchema = z.discriminatedUnion('type', [
@@ -62,6 +64,8 @@ export const answerSchema = z.discriminatedUnion('type', [
     capacity: z.number(),
     roundTripMs: z.number().nullable(),
   }),
+  /** The writer could write, if it had its lease. */
+  z.object({ type: z.literal('sound'), hasLease: z.boolean() }),
   z.object({ type: z.literal('refused'), reason: z.string().max(2_000) }),
 ])
 

@@ -99,6 +99,10 @@ export class WriterLease {
     return this.#running?.machine.deposedBy ?? null
   }
 
+  get hasLease(): boolean {
+    return this.#deps.clock.nowMs() < (this.#running?.machine.leaseUntilMs ?? -Infinity)
+  }
+
   /** Whether any write was let in. */
   get hasWritten(): boolean {
     return this.#hasWritten

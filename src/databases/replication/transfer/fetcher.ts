@@ -73,6 +73,8 @@ export class Fetcher {
     this.#source = source.peerId
     // Only the requests for blocks keep to a limit of the bandwidth.
     const wantsLogEnd = this.#deps.bandwidthBytes === null
+    // No block is under way between two states, and all links are replaced at about the same time.
+    if (this.#states?.link.isReplaced === true) this.#closeLinks(() => true)
     const link = await this.#link(source)
     if (this.#states?.link !== link) this.#states = new StateQueue(link, this.#deps.clock)
     const asksAhead = isWanted && wantsLogEnd && (source.roundTripMs ?? 0) >= AHEAD_FROM_MS

@@ -107,6 +107,10 @@ export class Link {
     return this.#stream.reason === null
   }
 
+  get isReplaced(): boolean {
+    return this.#stream.isReplaced
+  }
+
   /**
    * Ask for one state at a time, unless the peer `queuesStates`.
    * @param isNext asks for the state after those of the open requests

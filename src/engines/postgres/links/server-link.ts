@@ -94,6 +94,11 @@ export function isStandby({ reported }: LinkState): boolean {
   return reported.get(IN_HOT_STANDBY) === 'on'
 }
 
+/** Returns the server's major version; NaN if it has reported none. */
+export function serverVersionOf({ reported }: LinkState): number {
+  return Number.parseInt(reported.get('server_version') ?? '', 10)
+}
+
 export interface LinkReceiver {
   /** The bytes stay valid until the call returns. */
   handleData(chunk: Buffer): void

@@ -4,6 +4,7 @@ import { background } from '../../../base/background.ts'
 import { ShortestRoundTrip } from '../../../base/core/shortest-round-trip.ts'
 import { toError } from '../../../base/errors.ts'
 import { FAR_MS } from '../../../base/time/shared-question.ts'
+import { endsSession } from '../error-fields.ts'
 
 export type Rows = ReadonlyArray<ReadonlyArray<string | null>>
 export type QueryEnd = (result: Rows | Error) => void
@@ -39,6 +40,8 @@ export class QueryQueue {
   /** The waiting queries without parameters, by their texts. Later callers share their answers. */
   readonly #shared = new Map<string, Query>()
   readonly roundTrip = new ShortestRoundTrip()
+  /** The server's reason for ending the session. Only the query that was running gets it. */
+  endReason: Error | null = null
   #running = 0
   #runningMax = 1
   #whenEmpty: (() => void) | null = null
@@ -78,6 +81,7 @@ export class QueryQueue {
     const finish: QueryEnd = (result) => {
       const nowMs = performance.now()
       if (!(result instanceof Error)) this.roundTrip.handleRtt(nowMs, nowMs - sentMs)
+      else if (endsSession(result)) this.endReason ??= result
       this.#running--
       const next = this.#waiting.shift()
       if (next !== undefined) {

@@ -233,7 +233,7 @@ export class WatchConnection {
   lose(error: unknown = new Error('the server closed the connection')): void {
     const watchers = [...this.#watchers]
     background(this.close())
-    for (const watcher of watchers) watcher.handleLost(error)
+    for (const watcher of watchers) watcher.handleLost(this.#queue.endReason ?? error)
   }
 
   async close(): Promise<void> {

@@ -1,5 +1,3 @@
-import { MeshError } from '../../../base/errors.ts'
-import { writeDuration } from '../../../base/options/core/quantity.ts'
 import { completeOptions, count, duration, HOUR_MS } from '../../../base/options/core/ranges.ts'
 
 export const LATENCY_OPTIONS = {
@@ -11,7 +9,7 @@ export const LATENCY_OPTIONS = {
   pingTimeoutMs: duration(
     5_000,
     [10, 60_000],
-    'Count a ping as lost after this time. Raise it if slow links look dead; it must stay below pingInterval.',
+    'Count a ping as lost after this time. Raise it if slow links look dead. The next ping of a peer waits for the last.',
   ),
   firstPingDelayMsMax: duration(
     250,
@@ -36,14 +34,5 @@ export type LatencyOptions = { readonly [Name in keyof typeof LATENCY_OPTIONS]: 
 
 /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
 export function parseLatencyOptions(input: Readonly<Partial<LatencyOptions>> = {}): LatencyOptions {
-  const options = completeOptions('latency', LATENCY_OPTIONS, input)
-  const { pingTimeoutMs, pingIntervalMs } = options
-  if (pingTimeoutMs >= pingIntervalMs) {
-    throw new MeshError(
-      'ERR_OPTION_INVALID',
-      `pingTimeout (${writeDuration(pingTimeoutMs)}) must be below pingInterval (${writeDuration(pingIntervalMs)})`,
-      { nextStep: 'Shorten the timeout or lengthen the interval.' },
-    )
-  }
-  return options
+  return completeOptions('latency', LATENCY_OPTIONS, input)
 }

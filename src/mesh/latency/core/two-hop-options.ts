@@ -54,7 +54,9 @@ export type TwoHopOptions = { readonly [Name in keyof typeof TWO_HOP_OPTIONS]: n
 
 /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
 export function parseTwoHopOptions(input: Readonly<Partial<TwoHopOptions>> = {}): TwoHopOptions {
-  const options = completeOptions('twoHop', TWO_HOP_OPTIONS, input)
+  const options = completeOptions('twoHop', TWO_HOP_OPTIONS, input, [
+    ['leaveGainRatio', 'enterGainRatio'],
+  ])
   if (options.leaveGainRatio > options.enterGainRatio) {
     throw new MeshError(
       'ERR_OPTION_INVALID',

@@ -11,6 +11,7 @@
  * A fire drill pins the reported load. It counts at once and leaves no trace, because the watches
  * keep following the measured load.
  */
+import { leavePercentOf } from './options.ts'
 import type { LoadThresholds } from './types.ts'
 import { excessText, roundBeside } from './overload-text.ts'
 
@@ -85,7 +86,7 @@ class OverloadWatch {
 
   constructor(enterPercent: number, { leaveMarginPercent, dwellMs }: LoadThresholds) {
     this.#enterPercent = enterPercent
-    this.#leavePercent = enterPercent - leaveMarginPercent
+    this.#leavePercent = leavePercentOf(enterPercent, leaveMarginPercent)
     this.#dwellMs = dwellMs
   }
 

@@ -16,7 +16,7 @@
 import { Deadlines } from '../../../base/core/deadlines.ts'
 import type { LoadDigest } from '../../membership/core/types.ts'
 import { LoadJudge, type PinnedLoad } from './load-judge.ts'
-import { parseLoadOptions, type LoadOptions } from './options.ts'
+import { leavePercentOf, parseLoadOptions, type LoadOptions } from './options.ts'
 import type {
   ExpectedLoad,
   LoadReading,
@@ -170,7 +170,7 @@ export class LoadMonitor {
   expectedOverload({ cpuPercent, leaveMarginPercent }: LoadThresholds): ExpectedLoad | null {
     const expected = this.#expected
     if (expected === null || expected.highPercent < cpuPercent) return null
-    return expected.cpuPercent >= cpuPercent - leaveMarginPercent ? expected : null
+    return expected.cpuPercent >= leavePercentOf(cpuPercent, leaveMarginPercent) ? expected : null
   }
 
   /** True while the node is still overloaded, but back below its thresholds. */

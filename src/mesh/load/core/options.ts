@@ -36,11 +36,17 @@ export const LOAD_OPTIONS = {
 
 export type LoadOptions = { readonly [Name in keyof typeof LOAD_OPTIONS]: number }
 
+/** Returns the load at which an overload ends. The default margin gives way to a low threshold. */
+export function leavePercentOf(thresholdPercent: number, marginPercent: number): number {
+  return marginPercent < thresholdPercent ? thresholdPercent - marginPercent : thresholdPercent / 2
+}
+
 /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
 export function parseLoadOptions(input: Readonly<Partial<LoadOptions>> = {}): LoadOptions {
   const options = completeOptions('load', LOAD_OPTIONS, input)
   const { cpuPercent, memoryPercent, leaveMarginPercent } = options
-  if (leaveMarginPercent < Math.min(cpuPercent, memoryPercent)) return options
+  const isDefault = leaveMarginPercent === LOAD_OPTIONS.leaveMarginPercent.default
+  if (isDefault || leaveMarginPercent < Math.min(cpuPercent, memoryPercent)) return options
   const lower =
     cpuPercent <= memoryPercent
       ? `cpuThreshold (${cpuPercent})`

@@ -3,6 +3,7 @@
  * the same names; `local` is for several nodes on one host.
  */
 import { MeshError } from '../../../base/errors.ts'
+import { followGiven } from '../../../base/options/core/following-defaults.ts'
 import { writeDuration } from '../../../base/options/core/quantity.ts'
 import {
   completeOptions,
@@ -131,10 +132,14 @@ export function parseMembershipOptions(
   input: Readonly<Partial<MembershipOptions>> = {},
   preset: MembershipPreset = 'lan',
 ): MembershipOptions {
-  const options = completeOptions('membership', MEMBERSHIP_OPTIONS, {
-    ...MEMBERSHIP_PRESETS[preset],
-    ...input,
-  })
+  const options = followGiven(
+    completeOptions('membership', MEMBERSHIP_OPTIONS, { ...MEMBERSHIP_PRESETS[preset], ...input }),
+    (name) => input[name] !== undefined,
+    [
+      ['ackTimeoutMs', 'probeIntervalMs', 'strict'],
+      ['ackTimeoutFloorMs', 'ackTimeoutMs'],
+    ],
+  )
   const [probeInterval, ackTimeout, ackTimeoutFloor] = (
     ['probeIntervalMs', 'ackTimeoutMs', 'ackTimeoutFloorMs'] as const
   ).map((name) => `membership.${name.slice(0, -2)} (${writeDuration(options[name])})`)

@@ -107,13 +107,18 @@ export class Seeds {
 
   /** Whether a seed may lead to another node. */
   get hasOthers(): boolean {
-    return this.#seeds.some(({ peerId }) => peerId !== this.#deps.selfPeerId)
+    return this.#otherSeeds.length > 0
+  }
+
+  /** All nodes may share one list of seeds. */
+  get #otherSeeds(): Contact[] {
+    return this.#seeds.filter(({ peerId }) => peerId !== this.#deps.selfPeerId)
   }
 
   /** Resolves after the first sync, or when no address answered. */
   async join(): Promise<void> {
     this.#hasBegun = true
-    const contacts = [...this.#seeds, ...this.#takeRemembered()]
+    const contacts = [...this.#otherSeeds, ...this.#takeRemembered()]
     if (contacts.length === 0) return
     if (this.#aloneCheck === null) this.#armAloneCheck()
     this.counters.joinRounds++
@@ -159,14 +164,14 @@ export class Seeds {
     if (this.#stop.signal.aborted) return
     const { log, aliveCount } = this.#deps
     this.#failedRounds = isAnswered ? 0 : this.#failedRounds + 1
-    if (aliveCount() === 0)
+    if (aliveCount() === 0 && (this.hasOthers || this.#remembered.length > 0))
       log.warn(
         {
-          seeds: this.#seeds.flatMap(({ addresses }) => addresses),
+          seeds: this.#otherSeeds.flatMap(({ addresses }) => addresses),
           remembered: this.#remembered.length,
           failedRounds: this.#failedRounds,
         },
-        `no ${this.#seeds.length > 0 ? 'seed' : 'remembered member'} answered; this node runs alone and retries`,
+        `no ${this.hasOthers ? 'seed' : 'remembered member'} answered; this node runs alone and retries`,
       )
     this.#armRetry()
   }
@@ -219,7 +224,7 @@ export class Seeds {
       this.#failedRounds = 0
       this.#armRetry()
     }
-    const named = this.#seeds.filter(hasHostName)
+    const named = this.#otherSeeds.filter(hasHostName)
     await Promise.all(named.map((contact) => this.#visit({ ...contact, isQuiet: true })))
   }
 
@@ -298,6 +303,11 @@ export class Seeds {
       )
       return isSynced
     } catch (error) {
+      if (error instanceof MeshError && error.details['self'] === true) {
+        // A host name may also lead to other nodes, as behind a load balancer.
+        if (!hasHostName(contact)) contact.peerId = selfPeerId
+        return false
+      }
       const { code, nextStep } =
         error instanceof MeshError ? error : { code: undefined, nextStep: undefined }
       const isSilentSeed = kind === 'seed' && code === 'ERR_PEER_UNREACHABLE'

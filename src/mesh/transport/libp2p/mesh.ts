@@ -74,6 +74,7 @@ export class Mesh implements PeerStreams {
       ...deps,
       isRunning,
       connect: (peerId, signal) => this.#connections.connect(peerId, signal),
+      replacedSignal: (peerId) => this.#connections.replacedSignal(peerId),
     })
     this.direct = new DirectStreams({
       clock: options.clock,

@@ -3,6 +3,8 @@ import type { DatabaseOffer } from '../../../mesh/membership/core/types.ts'
 
 /** Longest pause between two nodes, and longest time for the restart of one node. */
 export const RESTART_WAIT_MS_MAX = 86_400_000
+/** The default pause between two restarts, and the default time that a node may be away. */
+export const RESTART_WAITS = { pauseMs: 2_000, awayMs: 120_000 } as const
 
 export type NodeRestartState = 'waiting' | 'restarting' | 'restarted' | 'failed'
 

@@ -77,17 +77,16 @@ export type AdmissionOptions = { readonly [Name in keyof typeof ADMISSION_OPTION
 export function parseAdmissionOptions(
   input: Readonly<Partial<AdmissionOptions>> = {},
 ): AdmissionOptions {
-  const checked = completeOptions('admission', ADMISSION_OPTIONS, input)
-  const { limitMax } = checked
-  // Defaults give way to a smaller limitMax; values that were set are kept or refused.
-  const limitMin = input.limitMin ?? Math.min(checked.limitMin, limitMax)
-  const limitInitial =
-    input.limitInitial ?? Math.max(limitMin, Math.min(checked.limitInitial, limitMax))
+  const options = completeOptions('admission', ADMISSION_OPTIONS, input, [
+    ['limitInitial', 'limitMax'],
+    ['limitMin', 'limitInitial'],
+  ])
+  const { limitMin, limitInitial, limitMax } = options
   if (limitMin > limitInitial || limitInitial > limitMax) {
     throw new MeshError(
       'ERR_OPTION_INVALID',
       `routing.gate.limitMin (${limitMin}) must not exceed routing.gate.limitInitial (${limitInitial}), and that must not exceed inFlightMax (${limitMax})`,
     )
   }
-  return Object.freeze({ ...checked, limitMin, limitInitial })
+  return options
 }

@@ -1,5 +1,6 @@
 /** The databases of one server share a watch connection, and still answer each for itself. */
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import pg from 'pg'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import { WatchGroups } from '../../../../src/engines/postgres/watch/watch-group.ts'
@@ -74,6 +75,26 @@ describe.skipIf(postgresBin === null)('a shared watch', () => {
       expect(changes).toBe(0)
     },
   )
+
+  it('serves the others when its session is ended in the middle of a query', async () => {
+    await open(['a', 'b'])
+    let changes = 0
+    engines[1]?.onChange(() => changes++)
+    const locker = new pg.Client(`postgres://mesh@127.0.0.1:${server.port}/a`)
+    await locker.connect()
+    onTestFinished(() => locker.end())
+    const blocked = 'FROM pg_locks WHERE NOT granted'
+    await locker.query('BEGIN; LOCK pg_prepared_xacts')
+    const listing = engines[1]?.prepared?.list().catch(() => null)
+    // The lock keeps out new logins too.
+    const endBlocked = async () =>
+      (await locker.query(`SELECT pg_terminate_backend(pid) ${blocked}`)).rowCount
+    await expect.poll(endBlocked).toBe(1)
+    await locker.query('ROLLBACK')
+    await listing
+    await expect.poll(() => engines[1]?.ping()).toBe(true)
+    expect(changes).toBe(0)
+  })
 
   it('leaves a database that is no longer served', async () => {
     await open(['a', 'b'])

@@ -368,7 +368,7 @@ describe('an open direct stream', () => {
     for (const error of await Promise.all(ends)) expect(error).toBeInstanceOf(Error)
   })
 
-  it('survives a key rotation until the deadline, while new ones use the new key', async () => {
+  it('survives a key rotation, while new ones use the new key', async () => {
     const clock = createTurnableClock()
     const { one, two, served } = await pair({ clock })
     const old = await one.openDirect(two.peerId, echo)
@@ -376,16 +376,16 @@ describe('an open direct stream', () => {
     for (const mesh of [one, two]) mesh.setClusterKeys([B])
     clock.turn(REKEY_WAIT_MS)
     await until(() => one.hasCurrentKey(two.peerId) && two.hasCurrentKey(one.peerId))
-    clock.turn(REKEY_DEADLINE_MS - REKEY_WAIT_MS - 60_000)
+    await until(() => old.replaced?.aborted === true)
+    clock.turn(REKEY_DEADLINE_MS)
     expect(await answers(old)).toBe(true)
     const fresh = await one.openDirect(two.peerId, echo)
     expect(await answers(fresh)).toBe(true)
     expect([served.length, one.counters().direct.opened, one.counters().connections]).toEqual([
       2, 2, 2,
     ])
-    const ended = end(old)
-    clock.turn(60_000)
-    expect(await ended).toBeInstanceOf(Error)
+    old.abort(new Error('done'))
+    await until(() => one.counters().connections === 1)
     expect(await answers(fresh)).toBe(true)
     expect(one.hasCurrentKey(two.peerId)).toBe(true)
   })

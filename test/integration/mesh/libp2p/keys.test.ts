@@ -147,7 +147,7 @@ describe('a keyring that changes while the mesh runs', () => {
     await one.ping(two.peerId)
   })
 
-  it('lets running streams of an old connection end until the deadline', async () => {
+  it('lets a running stream end whenever it does, once the peer has shown a current key', async () => {
     const clock = createTurnableClock()
     const [one, two] = [
       await rig.mesh({ clusterKeys: [A], clock }),
@@ -178,12 +178,14 @@ describe('a keyring that changes while the mesh runs', () => {
     for (const mesh of [one, two]) mesh.setClusterKeys([B])
     clock.turn(REKEY_WAIT_MS)
     await until(() => one.hasCurrentKey(two.peerId) && two.hasCurrentKey(one.peerId))
-    clock.turn(REKEY_DEADLINE_MS - REKEY_WAIT_MS - 60_000)
+    await until(() => stream.replaced?.aborted === true)
+    clock.turn(REKEY_DEADLINE_MS)
     stream.send(new Uint8Array(3))
     await until(() => echoed === 3)
     expect([ended, one.counters().connections]).toEqual([false, 2])
-    clock.turn(60_000)
-    await until(() => ended && one.counters().connections === 1)
+    expect((await one.open(two.peerId, '/test/1.0')).replaced?.aborted).toBe(false)
+    stream.abort(new Error('done'))
+    await until(() => one.counters().connections === 1)
     expect(one.hasCurrentKey(two.peerId)).toBe(true)
   })
 

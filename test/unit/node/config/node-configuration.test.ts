@@ -109,10 +109,10 @@ describe('settings that override the file', () => {
       expect.objectContaining({ code: 'ERR_OPTION_UNKNOWN' }),
     )
     // The error has no line number, because the text is not in the file.
-    expect(() => withText('rack: r2\npingInterval: 1s\n')).toThrow(
+    expect(() => withText('pingTimeout: 5s\npingInterval: 1s\n')).toThrow(
       expect.objectContaining({
         message: expect.stringMatching(
-          /^the default of pingTimeout \(5s\) must be below the new pingInterval in \S*reedbase\.yaml \(1s\)$/,
+          /^the new pingTimeout in \S* \(5s\) must be below the new pingInterval in \S*reedbase\.yaml \(1s\)$/,
         ) as string,
       }),
     )

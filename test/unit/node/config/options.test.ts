@@ -246,8 +246,8 @@ describe('databases', () => {
       'ERR_OPTION_UNKNOWN: "cpuTreshold=10" in the database "users=./u,cpuTreshold=10" is not a setting; did you mean cpuThreshold?',
     ],
     [
-      { flags: { databases: ['users=./u,cpuThreshold=5'] } },
-      'ERR_OPTION_INVALID: --db for users: overloadLeaveMargin (5) must be below cpuThreshold (5), or overload never ends',
+      { flags: { databases: ['users=./u,cpuThreshold=5,overloadLeaveMargin=6'] } },
+      'ERR_OPTION_INVALID: --db for users: overloadLeaveMargin (6) must be below cpuThreshold (5), or overload never ends',
     ],
     [
       { yaml: 'databases:\n  shop:\n    path: ./s\n    tables: { orders: { delimeter: ";" } }\n' },
@@ -331,10 +331,6 @@ describe('membership', () => {
       'ERR_OPTION_INVALID: reedbase.yaml:1 membership must be a mapping of options to values',
     ],
     [
-      { flags: { 'membership.probeInterval': '400ms' } },
-      'ERR_OPTION_INVALID: the default of membership.ackTimeout (500ms) must be below --membership-probe-interval (400ms)',
-    ],
-    [
       {
         env: { REEDBASE_MEMBERSHIP_ACK_TIMEOUT: '6s' },
         yaml: 'membership:\n  preset: wan\n  probeInterval: 6s\n',
@@ -408,12 +404,12 @@ describe('refusals', () => {
       '--capacity is "0"; it takes a number from 0.01 to 1000',
     ],
     [
-      { flags: { pingInterval: '5s' } },
-      'ERR_OPTION_INVALID: the default of pingTimeout (5s) must be below --ping-interval (5s)',
+      { flags: { pingInterval: '5s', pingTimeout: '5s' } },
+      'ERR_OPTION_INVALID: --ping-timeout (5s) must be below --ping-interval (5s)',
     ],
     [
-      { flags: { cpuThreshold: '5' } },
-      'ERR_OPTION_INVALID: the default of overloadLeaveMargin (5) must be below --cpu-threshold (5)',
+      { flags: { cpuThreshold: '5', overloadLeaveMargin: '6' } },
+      'ERR_OPTION_INVALID: --overload-leave-margin (6) must be below --cpu-threshold (5)',
     ],
   ])('refuses %j', (sources, message) => {
     expect(refusal(sources)).toContain(message)

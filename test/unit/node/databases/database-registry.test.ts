@@ -312,7 +312,7 @@ describe('register', () => {
     ],
     [
       'thresholds that the margin leaves no room',
-      { ...orders, entry: { path: '/srv/orders', cpuThreshold: 4 } },
+      { ...orders, entry: { path: '/srv/orders', cpuThreshold: 4, overloadLeaveMargin: 6 } },
       'ERR_OPTION_INVALID',
     ],
   ])('refuses %s before it writes anything', async (_what, request, code) => {

@@ -273,16 +273,8 @@ describe('a change of routing settings', () => {
   })
 
   it.each([
-    [
-      'an interval within the timeout',
-      { pingIntervalMs: 5_000 },
-      /pingTimeout \(5s\) must be below pingInterval \(5s\)/,
-    ],
-    [
-      'a threshold within the margin',
-      { cpuThresholdPercent: 5 },
-      /overloadLeaveMargin \(5\) must be below cpuThreshold \(5\)/,
-    ],
+    ['too short an interval', { pingIntervalMs: 5 }, /pingIntervalMs is 5/],
+    ['too low a threshold', { cpuThresholdPercent: 0 }, /cpuPercent is 0/],
   ])('is refused with %s before the file changes', async (_what, change, message) => {
     const { routing, edits } = setUp()
     await expect(routing.change('users', change, { save: true })).rejects.toMatchObject({

@@ -146,8 +146,8 @@ describe('the options of routing', () => {
       'ERR_OPTION_INVALID: all weights of routing.adaptive are 0 | Set at least one weight above 0.',
     ],
     [
-      'routing: { gate: { limitMin: 100 } }\n',
-      'ERR_OPTION_INVALID: reedbase.yaml:1 routing.gate.limitMin (100) must not exceed routing.gate.limitInitial (100), and that must not exceed the default of inFlightMax (64) |',
+      'routing: { gate: { limitMin: 100 } }\ninFlightMax: 64\n',
+      'ERR_OPTION_INVALID: reedbase.yaml:1 routing.gate.limitMin (100) must not exceed routing.gate.limitInitial (100), and that must not exceed reedbase.yaml:2 inFlightMax (64) |',
     ],
   ])('refuses %j', (yaml, message) => {
     expect(refusal(yaml)).toContain(message)

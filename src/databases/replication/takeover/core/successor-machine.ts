@@ -3,7 +3,8 @@
  *
  * The synchronous follower need not wait for the lease: it stops confirming rounds, and without
  * them the old primary acknowledges nothing. It does so at once when the mesh has declared the
- * primary dead. A primary that is only silent gets a moment to clear a challenge.
+ * primary dead. A primary that is only silent gets a moment to clear a challenge. It is not
+ * challenged while most voters report that it works.
  *
  * Any other follower challenges the primary, waits for the lease, and lets better ones go first.
  *
@@ -24,6 +25,8 @@ import {
 
 export const SILENT_MS = 1_500
 const CLEARING_MS = 500
+/** The voters are asked after this much silence, so that a real takeover need not wait for them. */
+export const INQUIRY_MS = 1_000
 /** A follower that was further behind when its primary went away leaves it to an operator. */
 export const LAG_MS_MAX = 60_000
 /** The head start of each better follower. */
@@ -50,6 +53,11 @@ export type SuccessorEffect =
   | RecordRequest
   /** Counts the followers that would make a better primary. Ends with `handlePoll`. */
   | { readonly kind: 'poll' }
+  /** Asks the voters how the writer is. Ends with `handleFindings`. */
+  | { readonly kind: 'inquire'; readonly writer: string }
+
+/** The writer's state, as most voters find it. */
+export type Findings = 'working' | 'without-lease' | 'unreached'
 
 export class SuccessorMachine {
   readonly #self: NamedNode
@@ -60,6 +68,10 @@ export class SuccessorMachine {
   #challengedMs = -Infinity
   /** The poll about the challenge that was seen at `seenMs`. */
   #poll: { readonly seenMs: number; turnMs: number } | null = null
+  #inquiry = { askedMs: -Infinity, isOpen: false }
+  /** The voters' word for the primary counts like a round at this time. */
+  #vouchedMs = -Infinity
+  #yieldedMs = -Infinity
   #isTaking = false
   #forced: 'asked' | 'challenged' | null = null
   #deadlineMs = Infinity
@@ -76,6 +88,11 @@ export class SuccessorMachine {
   /** Whether `force` is neither carried out nor refused yet. */
   get isForced(): boolean {
     return this.#forced !== null
+  }
+
+  /** Whether the primary has sent no round since the last inquiry began. */
+  get isStillSilent(): boolean {
+    return this.#heardMs < this.#inquiry.askedMs
   }
 
   /** Whether the record gives the writes to a copy with this state, which must now be promoted. */
@@ -117,6 +134,18 @@ export class SuccessorMachine {
 
   handlePoll(nowMs: number, betterFollowers: number): void {
     if (this.#poll !== null) this.#poll.turnMs = nowMs + betterFollowers * TURN_MS
+  }
+
+  /**
+   * `hasYielded`: this node has led the group until now, which may be why the primary has no lease.
+   * That excuses it once in each silence.
+   */
+  handleFindings(findings: Findings, hasYielded: boolean): void {
+    const { askedMs } = this.#inquiry
+    this.#inquiry = { askedMs, isOpen: false }
+    const isExcused = hasYielded && this.#yieldedMs < this.#heardMs
+    if (hasYielded) this.#yieldedMs = askedMs
+    if (findings === 'working' || isExcused) this.#vouchedMs = askedMs
   }
 
   /** An operator wants this copy to take over from a primary that is gone, whatever it lacks. */
@@ -175,13 +204,26 @@ export class SuccessorMachine {
     // The mesh may hold a primary for dead that has been heard since.
     const isDead = this.#heardMs <= (this.#deadSinceMs ?? -Infinity)
     if (isDead || observed.isRefusing) return this.#take(nowMs, record, held)
-    const silentMs = this.#heardMs + SILENT_MS
-    if (isChallenged)
+    return [...this.#handleSilence(nowMs, record, held), ...this.#inquire(nowMs, record)]
+  }
+
+  #handleSilence(nowMs: number, record: WriterRecord, held: StateVersion): SuccessorEffect[] {
+    const { seenMs } = this.#known
+    const silentMs = Math.max(this.#heardMs, this.#vouchedMs) + SILENT_MS
+    if (record.isChallenged)
       return this.#isDue(nowMs, Math.max(silentMs, seenMs + CLEARING_MS))
         ? this.#take(nowMs, record, held)
         : []
     const dueMs = Math.max(silentMs, seenMs + SILENT_MS)
     return this.#isDue(nowMs, dueMs) ? this.#challenge(nowMs, record) : []
+  }
+
+  #inquire(nowMs: number, { writer }: WriterRecord): SuccessorEffect[] {
+    const { askedMs, isOpen } = this.#inquiry
+    const dueMs = Math.max(this.#heardMs, askedMs) + INQUIRY_MS
+    if (isOpen || this.#isTaking || !this.#isDue(nowMs, dueMs)) return []
+    this.#inquiry = { askedMs: nowMs, isOpen: true }
+    return [{ kind: 'inquire', writer: writer.peerId }]
   }
 
   #outwait(

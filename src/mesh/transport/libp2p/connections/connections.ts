@@ -83,7 +83,10 @@ export class Connections {
       counters: deps.counters,
       onEvent: (event) => {
         if (event.kind === 'opened') this.#redial.handleOpened(event.peerId)
-        else this.#redial.handleClosed(event.peerId)
+        else {
+          this.#redial.handleClosed(event.peerId)
+          this.#rekeying.handleClosed(event.peerId)
+        }
         this.#report(event)
       },
       onDuplicateClosed: (survivor) => this.#restoreGossip(survivor),
@@ -204,6 +207,11 @@ export class Connections {
     const before = encrypters.protocols
     encrypters.setKeys(keys)
     if (before.some((protocol) => !encrypters.protocols.includes(protocol))) this.#rekeying.start()
+  }
+
+  /** Returns `ByteStream.replaced` for a stream that opens now. */
+  replacedSignal(peerId: string): AbortSignal {
+    return this.#rekeying.signalFor(peerId)
   }
 
   hasCurrentKey(peerId: string): boolean {

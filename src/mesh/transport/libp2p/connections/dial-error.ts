@@ -74,7 +74,7 @@ function explainHandshake(
 }
 
 function explainConnection(errors: readonly Error[], target: string): Explanation {
-  if (errors.some(({ message }) => message.includes('dial self')))
+  if (errors.some(isSelfDial))
     return {
       code: 'ERR_OPTION_INVALID',
       message: `${target} is this node itself.`,
@@ -89,6 +89,11 @@ function explainConnection(errors: readonly Error[], target: string): Explanatio
     }
   const why = [...new Set(errors.map(describe))].join('; ')
   return { code, message: `${target} cannot be reached: ${why}.` }
+}
+
+/** Whether both ends of a connection have turned out to be this node. */
+export function isSelfDial(error: unknown): boolean {
+  return toError(error).message.includes('dial self')
 }
 
 /** Whether the host answered at every address that nothing listens there. */

@@ -1,8 +1,10 @@
 /**
  * Replaces connections that were made with a removed key. It dials a new connection for one peer at
- * a time; new streams open on that one, and the old one closes when only the mesh's own protocols
- * use it. At the deadline it closes in any case, because the key may have been removed for a
- * reason.
+ * a time, and tells the users of the old streams to open new ones. The old connection closes when
+ * only the mesh's own protocols use it.
+ *
+ * The new connection proves that the peer has a current key, so running work needs no deadline. A
+ * peer that cannot prove this in time is cut off, because the key may have been removed for it.
  */
 import type { Connection } from '@libp2p/interface'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
@@ -27,13 +29,16 @@ export interface RekeyingDeps {
 export const REKEY_STEP_MS = 250
 /** Time between two dials, and time for which the larger PeerId lets the smaller one dial. */
 export const REKEY_WAIT_MS = 10_000
-/** Time for queries on an old connection to end. */
+/** Time for a peer to connect with a current key, before its old connections are closed. */
 export const REKEY_DEADLINE_MS = 600_000
 
 export class Rekeying {
   readonly #deps: RekeyingDeps
   /** Earliest time of the next dial, by peer. */
   readonly #dialAtMs = new Map<string, number>()
+  readonly #replacements = new Map<string, AbortController>()
+  /** The old connections whose streams have been told. */
+  readonly #replaced = new WeakSet<Connection>()
   #deadlineMs = 0
   #timer: Timer | null = null
   #dialling = false
@@ -51,6 +56,18 @@ export class Rekeying {
     this.#arm()
   }
 
+  /** Returns `ByteStream.replaced` for a stream that opens now. */
+  signalFor(peerId: string): AbortSignal {
+    const replacement = this.#replacements.get(peerId) ?? new AbortController()
+    this.#replacements.set(peerId, replacement)
+    return replacement.signal
+  }
+
+  /** The peer's last connection has closed. */
+  handleClosed(peerId: string): void {
+    this.#replacements.delete(peerId)
+  }
+
   stop(): void {
     this.#stopped = true
     this.#timer?.cancel()
@@ -66,25 +83,29 @@ export class Rekeying {
         const stale = all.filter((connection) => !isCurrent(connection))
         if (stale.length === 0) continue
         isDone = false
-        this.#renew(peerId, stale, stale.length < all.length)
+        if (stale.length < all.length) this.#retire(peerId, stale)
+        else this.#renew(peerId)
       }
       if (!isDone) this.#arm()
     })
   }
 
-  #renew(peerId: string, stale: readonly Connection[], isReplaced: boolean): void {
-    const { clock, self, connections, hangUp } = this.#deps
+  #retire(peerId: string, stale: readonly Connection[]): void {
+    if (stale.some((connection) => !this.#replaced.has(connection))) {
+      const replacement = this.#replacements.get(peerId)
+      this.#replacements.delete(peerId)
+      replacement?.abort()
+    }
+    for (const connection of stale) {
+      this.#replaced.add(connection)
+      if (!this.#deps.connections.isUsed(connection)) background(closeConnection(connection))
+    }
+  }
+
+  #renew(peerId: string): void {
+    const { clock, self, hangUp } = this.#deps
     const nowMs = clock.nowMs()
-    const isLate = nowMs >= this.#deadlineMs
-    if (isReplaced) {
-      for (const connection of stale)
-        if (isLate || !connections.isUsed(connection)) background(closeConnection(connection))
-      return
-    }
-    if (isLate) {
-      hangUp(peerId)
-      return
-    }
+    if (nowMs >= this.#deadlineMs) return hangUp(peerId)
     const dialAtMs = this.#dialAtMs.get(peerId) ?? (self < peerId ? nowMs : nowMs + REKEY_WAIT_MS)
     this.#dialAtMs.set(peerId, dialAtMs)
     if (nowMs >= dialAtMs && !this.#dialling) background(this.#dial(peerId))

@@ -2,6 +2,7 @@
 import type { Clock } from '../../../../base/time/clock.ts'
 import type { Log } from '../../../../base/log.ts'
 import type { MeshCounters } from '../counters.ts'
+import { isSelfDial } from '../connections/dial-error.ts'
 import { isSettledInvitation } from './invitations.ts'
 import { type Knock, strangerReason } from './stranger.ts'
 import type { Caller } from './caller.ts'
@@ -54,7 +55,7 @@ export class PeerAdmission {
 
   /** Counts a failed handshake. Warns at once, then at most once a minute, with the sums since. */
   handleFailedHandshake(error: unknown, caller: Caller): void {
-    if (isSettledInvitation(error) || caller.sent === 'packet-check') return
+    if (isSettledInvitation(error) || caller.sent === 'packet-check' || isSelfDial(error)) return
     const { clock, log, counters } = this.#deps
     const refusal = reasonOf(error)
     counters.handshakesFailed++
@@ -79,7 +80,7 @@ export class PeerAdmission {
 
   /**
    * Members and load balancers check the port without sending anything. A member also gives up its
-   * handshake when it stops, or when this node answers late.
+   * handshake when it stops, when this node answers late, or when it has dialled itself.
    */
   #isRoutine({ sent, host }: Caller): boolean {
     return sent === 'nothing' || (sent === 'handshake' && host !== null && this.isMemberHost(host))

@@ -60,6 +60,7 @@ export class PingClient {
     counters.pings += 1
     try {
       return await withDeadline({ clock, timeoutMs, timeoutError }, async (signal) => {
+        if (this.#streams.get(peerId)?.isReplaced === true) this.#drop(peerId, 'It was replaced.')
         // The peer may have closed the cached stream, which says nothing about the connection.
         const rttMs =
           (await this.#streams.get(peerId)?.round()) ??
@@ -69,10 +70,14 @@ export class PingClient {
       })
     } catch (error) {
       counters.pingFailures += 1
-      this.#streams.get(peerId)?.abort(new Error('The ping failed.'))
-      this.#streams.delete(peerId)
+      this.#drop(peerId, 'The ping failed.')
       throw error
     }
+  }
+
+  #drop(peerId: string, reason: string): void {
+    this.#streams.get(peerId)?.abort(new Error(reason))
+    this.#streams.delete(peerId)
   }
 
   async #openStream(peerId: string, signal: AbortSignal): Promise<PingStream> {
@@ -113,6 +118,10 @@ class PingStream {
       background(stream.close())
     })
     stream.onClose(end)
+  }
+
+  get isReplaced(): boolean {
+    return this.#stream.replaced?.aborted === true
   }
 
   /** The round-trip time; null when the stream ended first. Rejects when the echo is wrong. */

@@ -3,6 +3,7 @@
  */
 import type { Connection, Stream } from '@libp2p/interface'
 import { MeshError, toError } from '../../../../base/errors.ts'
+import type { ByteStream } from '../../../../base/streams/streams.ts'
 import { notRunning, unreachable } from '../errors.ts'
 import type { MeshDeps } from '../network.ts'
 import { Libp2pByteStream } from './byte-stream.ts'
@@ -18,6 +19,7 @@ export interface StreamsDeps extends MeshDeps {
   readonly isRunning: () => boolean
   /** Returns the best connection to a peer, or dials one. */
   readonly connect: (peerId: string, signal: AbortSignal) => Promise<Connection>
+  readonly replacedSignal: (peerId: string) => AbortSignal
 }
 
 export class Streams {
@@ -84,13 +86,13 @@ export class Streams {
   }
 
   /** Connects to the peer if need be and opens a stream, both within `limits.openTimeoutMs`. */
-  async within<S>(
+  async within<S extends ByteStream>(
     peerId: string,
     protocol: string,
     signal: AbortSignal | undefined,
     open: (connection: Connection, inner: AbortSignal) => Promise<S>,
   ): Promise<S> {
-    const { options, limits, isRunning, connect } = this.#deps
+    const { options, limits, isRunning, connect, replacedSignal } = this.#deps
     if (!isRunning()) throw notRunning()
     const timeoutMs = limits.openTimeoutMs
     const details = { peerId, protocol }
@@ -99,7 +101,11 @@ export class Streams {
     try {
       return await withDeadline(
         { clock: options.clock, timeoutMs, signal, timeoutError },
-        async (inner) => await open(await connect(peerId, inner), inner),
+        async (inner) => {
+          const connection = await connect(peerId, inner)
+          const replaced = replacedSignal(peerId)
+          return Object.assign(await open(connection, inner), { replaced })
+        },
       )
     } catch (reason) {
       if (reason instanceof MeshError || signal?.aborted === true) throw reason

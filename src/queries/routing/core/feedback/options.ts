@@ -87,7 +87,9 @@ export type FeedbackOptions = { readonly [Name in keyof typeof FEEDBACK_OPTIONS]
 export function parseFeedbackOptions(
   input: Readonly<Partial<FeedbackOptions>> = {},
 ): FeedbackOptions {
-  const options = completeOptions('feedback', FEEDBACK_OPTIONS, input)
+  const options = completeOptions('feedback', FEEDBACK_OPTIONS, input, [
+    ['priorMs', 'brokenPenaltyMs'],
+  ])
   const { brokenPenaltyMs, priorMs } = options
   if (brokenPenaltyMs < priorMs) {
     throw new MeshError(

@@ -103,7 +103,9 @@ export type OutlierOptions = { readonly [Name in keyof typeof OUTLIER_OPTIONS]: 
 
 /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
 export function parseOutlierOptions(input: Readonly<Partial<OutlierOptions>> = {}): OutlierOptions {
-  const options = completeOptions('outliers', OUTLIER_OPTIONS, input)
+  const options = completeOptions('outliers', OUTLIER_OPTIONS, input, [
+    ['baseEjectionMs', 'ejectionMsMax'],
+  ])
   const { ejectionMsMax, baseEjectionMs } = options
   if (ejectionMsMax < baseEjectionMs) {
     throw new MeshError(

@@ -25,6 +25,8 @@ export class FakeMesh {
   openStreams = 0
   coordination = (): string => 'open'
   lackOfVoters = (): string | null => null
+  voters = (): string[] => []
+  yieldLead = (): boolean => false
   statusOf = (_peerId: string): string => 'up'
   sourceInUse = (): string | null => null
   readonly #values = new Map<string, { key: string; value: string; version: number }>()

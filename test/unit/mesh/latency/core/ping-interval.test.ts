@@ -33,9 +33,9 @@ describe('an interval that changes', () => {
     expect(latencies.nextDeadlineMs()).toBe(36_000)
   })
 
-  it('changes nothing where it is not above the timeout', () => {
+  it('changes nothing where it is out of range', () => {
     const latencies = rested(0)
-    expect(() => latencies.setPingInterval(1_000, 5_000)).toThrow(
+    expect(() => latencies.setPingInterval(1_000, 5)).toThrow(
       expect.objectContaining({ code: 'ERR_OPTION_INVALID' }),
     )
     expect([latencies.options.pingIntervalMs, latencies.nextDeadlineMs()]).toEqual([30_000, 30_000])

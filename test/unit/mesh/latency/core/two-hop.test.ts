@@ -477,7 +477,9 @@ describe('the stored state', () => {
   })
 
   it('has options that do not contradict each other', () => {
-    expect(() => parseTwoHopOptions({ leaveGainRatio: 0.3 })).toThrow('must not be above')
+    expect(() => parseTwoHopOptions({ leaveGainRatio: 0.3, enterGainRatio: 0.2 })).toThrow(
+      'must not be above',
+    )
     expect(() => parseTwoHopOptions({ relayMs: -1 })).toThrow('twoHop.relayMs')
   })
 })

@@ -267,8 +267,8 @@ describe('bad input', () => {
     expect(() => new Bench({ intervalMs: 0 })).toThrow(
       expect.objectContaining({ code: 'ERR_OPTION_INVALID' }),
     )
-    expect(() => new Bench({ thresholds: { cpuPercent: 4 } })).toThrow(
-      'overloadLeaveMargin (5) must be below',
+    expect(() => new Bench({ thresholds: { cpuPercent: 4, leaveMarginPercent: 6 } })).toThrow(
+      'overloadLeaveMargin (6) must be below',
     )
     expect(() => new Bench({ thresholds: { cpu: 4 } as object })).toThrow(
       expect.objectContaining({ code: 'ERR_OPTION_UNKNOWN' }),
@@ -353,9 +353,9 @@ describe('a database with thresholds of its own', () => {
   })
 
   it('refuses thresholds below which an overload could never end', () => {
-    expect(() => new Bench({ thresholdsOf: new Map([['a', { cpuPercent: 4 }]]) })).toThrow(
-      'overloadLeaveMargin (5) must be below cpuThreshold (4)',
-    )
+    expect(
+      () => new Bench({ thresholdsOf: new Map([['a', { cpuPercent: 4, leaveMarginPercent: 6 }]]) }),
+    ).toThrow('overloadLeaveMargin (6) must be below cpuThreshold (4)')
   })
 })
 

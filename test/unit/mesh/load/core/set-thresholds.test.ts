@@ -58,7 +58,7 @@ describe('thresholds that change', () => {
     const monitor = loaded(60)
     monitor.setThresholds(3_100, { database: 'users', thresholds: { cpuPercent: 50 } })
     expect(() =>
-      monitor.setThresholds(3_200, { database: 'users', thresholds: { cpuPercent: 4 } }),
+      monitor.setThresholds(3_200, { database: 'users', thresholds: { cpuPercent: 0 } }),
     ).toThrow(expect.objectContaining({ code: 'ERR_OPTION_INVALID' }))
     expect(monitor.thresholdsFor('users').cpuPercent).toBe(50)
   })
@@ -73,7 +73,7 @@ describe('thresholds that change', () => {
     ])
     expect(monitor.thresholdsFor('orders')).toMatchObject(thresholds)
     expect(monitor.thresholdsFor('users')).toMatchObject({ ...thresholds, cpuPercent: 90 })
-    expect(() => monitor.setNodeThresholds(3_300, { ...thresholds, cpuPercent: 2 })).toThrow(
+    expect(() => monitor.setNodeThresholds(3_300, { ...thresholds, cpuPercent: 0 })).toThrow(
       expect.objectContaining({ code: 'ERR_OPTION_INVALID' }),
     )
     expect(monitor.options.cpuPercent).toBe(50)

@@ -27,8 +27,8 @@ describe('membership options', () => {
     [{ probeIntervalMs: NaN }, 'probeIntervalMs is NaN'],
     [{ indirectProbes: 1.5 }, 'an integer from 0 to 16'],
     [{ ackTimeoutMs: '500' as unknown as number }, 'ackTimeoutMs is 500; it must be a number'],
-    [{ probeIntervalMs: 500 }, 'must be below membership.probeInterval'],
-    [{ ackTimeoutFloorMs: 501 }, 'must not exceed membership.ackTimeout'],
+    [{ probeIntervalMs: 500, ackTimeoutMs: 500 }, 'must be below membership.probeInterval'],
+    [{ ackTimeoutFloorMs: 501, ackTimeoutMs: 500 }, 'must not exceed membership.ackTimeout'],
   ] satisfies Array<[Partial<MembershipOptions>, string]>)('refuses %o', (input, message) => {
     expect(() => parseMembershipOptions(input)).toThrow(
       expect.objectContaining({

@@ -108,7 +108,7 @@ describe('a node that joins', () => {
   it('does not count its own address as a seed', async () => {
     const { seeds, log } = setUp({ seeds: ['s1'], listening: { s1: 'self' } })
     await seeds.join()
-    expect(log.lines).toEqual([expect.stringContaining('no seed answered; this node runs alone')])
+    expect([seeds.hasOthers, log.lines]).toEqual([false, []])
   })
 })
 

@@ -193,7 +193,7 @@ describe('options', () => {
     expect(() => parseAdmissionOptions({ limitMax: 2, limitMin: 3 })).toThrow(
       expect.objectContaining({ code: 'ERR_OPTION_INVALID' }),
     )
-    expect(() => parseAdmissionOptions({ limitInitial: 65 })).toThrow(
+    expect(() => parseAdmissionOptions({ limitInitial: 65, limitMax: 64 })).toThrow(
       expect.objectContaining({ code: 'ERR_OPTION_INVALID' }),
     )
   })

@@ -6,6 +6,8 @@ import {
   type WriterRecord,
 } from '../../../../../../src/databases/replication/takeover/core/record.ts'
 import {
+  type Findings,
+  INQUIRY_MS,
   LAG_MS_MAX,
   type Observation,
   SILENT_MS,
@@ -28,16 +30,20 @@ function setUp(fields: Partial<WriterRecord>, first: Partial<Observation> = {}) 
   /** Answers the reads, and names the other effect. */
   const next = (nowMs: number, observed: Partial<Observation> = {}): string => {
     seen = { ...seen, ...observed }
-    const [effect] = machine.next(nowMs, seen)
+    const effects = machine.next(nowMs, seen)
+    const effect = effects.find(({ kind }) => kind !== 'inquire')
+    if (effects.some(({ kind }) => kind === 'inquire'))
+      machine.handleFindings(voters.findings, voters.leads)
     if (effect?.kind === 'read') return (answer(nowMs), next(nowMs))
     if (effect?.kind !== 'change') return effect?.kind ?? 'wait'
     taken.push(effect.record)
     return effect.record.isChallenged ? 'challenge' : 'take'
   }
   const taken: WriterRecord[] = []
+  const voters = { findings: 'unreached' as Findings, leads: false }
   machine.next(0, seen)
   answer(0)
-  return { machine, answer, next, taken }
+  return { machine, answer, next, taken, voters }
 }
 
 describe('the listed follower', () => {
@@ -70,6 +76,25 @@ describe('the listed follower', () => {
     expect(next(2, { held: HELD })).toBe('wait')
   })
 
+  it('leaves a primary alone while most voters find it working', () => {
+    const { next, voters } = setUp({ follower: B })
+    voters.findings = 'working'
+    for (let second = 1; second <= 20; second++) expect(next(second * INQUIRY_MS)).toBe('wait')
+    voters.findings = 'unreached'
+    const silentMs = 20 * INQUIRY_MS + SILENT_MS
+    expect([next(silentMs - 1), next(silentMs)]).toEqual(['wait', 'challenge'])
+  })
+
+  it.each([
+    [false, SILENT_MS],
+    [true, INQUIRY_MS + SILENT_MS],
+  ])('excuses a missing lease only once, and only as the leader: %s', (leads, dueMs) => {
+    const { next, voters } = setUp({ follower: B })
+    Object.assign(voters, { findings: 'without-lease', leads })
+    const steps = [INQUIRY_MS, dueMs - 1, dueMs].map((nowMs) => next(nowMs))
+    expect(steps).toEqual(['wait', 'wait', 'challenge'])
+  })
+
   it('challenges a silent primary, and leaves it a moment to answer', () => {
     const { machine, answer, next } = setUp({ follower: B })
     machine.handleHeard(100)
@@ -77,7 +102,7 @@ describe('the listed follower', () => {
     expect([next(100 + SILENT_MS), machine.isFenced(HELD), machine.nextDeadlineMs()]).toEqual([
       'challenge',
       false,
-      null,
+      99 + SILENT_MS + INQUIRY_MS,
     ])
     answer(2_000, { isChallenged: true })
     expect(next(2_499)).toBe('wait')

@@ -383,7 +383,7 @@ describe('probes', () => {
 })
 
 it('refuses options that contradict each other', () => {
-  expect(() => book({ brokenPenaltyMs: 100 })).toThrow(
+  expect(() => book({ brokenPenaltyMs: 100, priorMs: 200 })).toThrow(
     expect.objectContaining({ code: 'ERR_OPTION_INVALID' }),
   )
   expect(() => book({ warmthMin: 0 })).toThrow(

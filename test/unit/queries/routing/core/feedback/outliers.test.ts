@@ -354,7 +354,7 @@ describe('outliers', () => {
   })
 
   it('refuse options that contradict each other', () => {
-    expect(() => new Outliers({ ejectionMsMax: 1_000 })).toThrow(
+    expect(() => new Outliers({ ejectionMsMax: 1_000, baseEjectionMs: 2_000 })).toThrow(
       expect.objectContaining({ code: 'ERR_OPTION_INVALID' }),
     )
   })

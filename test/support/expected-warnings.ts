@@ -1,0 +1,20 @@
+/** Fails the tests of a guide on each warning of a node that they do not expect. */
+import { afterAll, expect } from 'vitest'
+import { recordWarnings } from './processes/warnings.ts'
+
+/** The other tests keep the machine busy, and may stall a node for seconds. */
+const OF_A_BUSY_MACHINE = [
+  /^overloaded|^slow query|more slow queries|has not opened yet/,
+  /^alert \w+: .*(?:CPU|memory|disk|slow|event loop|round trip|latency)/i,
+  /suspect|does not answer pings|is degraded|is slow/,
+]
+
+/** Call it at the top of a test file. */
+export function expectOnlyWarnings(...expected: readonly RegExp[]): void {
+  const warnings = recordWarnings()
+  // Hooks run in reverse order, so this one comes after the file's own clean-up.
+  afterAll(() => {
+    const patterns = [...expected, ...OF_A_BUSY_MACHINE]
+    expect([...warnings].filter((text) => !patterns.some((one) => one.test(text)))).toEqual([])
+  })
+}
