@@ -49,20 +49,9 @@ export interface TableNotice {
   readonly column: string | null
   /**
    * True when answers from the table may be wrong: lines are left out, or a reading is assumed.
-   * Queries of the table then get a warning. Absent or false: the notice only informs.
+   * Queries that it can change get a warning. Absent or false: the notice only informs.
    */
   readonly isDoubt?: boolean
-}
-
-/**
- * Whether a doubt concerns a query. Periods mislead only the queries that read them.
- * @param columns the columns that the query reads, in lower case; undefined if it may read all
- */
-export function concernsColumns(
-  { kind, column }: Pick<TableNotice, 'kind' | 'column'>,
-  columns: ReadonlySet<string> | undefined,
-): boolean {
-  return kind !== 'periods-as-numbers' || (columns?.has(column?.toLowerCase() ?? '') ?? true)
 }
 
 export interface TableColumn {

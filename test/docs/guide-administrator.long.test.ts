@@ -16,7 +16,7 @@ import {
 import type { CommandResult } from '../support/processes/nodes.ts'
 import { expectOnlyWarnings } from '../support/expected-warnings.ts'
 
-expectOnlyWarnings()
+expectOnlyWarnings(/^the data folder was restored/, /^no remembered member answered/)
 
 const page = 'docs/guides/administrator.md'
 

@@ -17,7 +17,7 @@ import { postgresBin, TestServer } from '../support/processes/postgres.ts'
 import { prepareFile } from '../integration/engines/duckdb/fixtures.ts'
 import { expectOnlyWarnings } from '../support/expected-warnings.ts'
 
-expectOnlyWarnings()
+expectOnlyWarnings(/^an operator has resolved a transaction/)
 
 describe.skipIf(postgresBin === null)('transactions across databases', () => {
   let mesh: TestMesh

@@ -18,9 +18,9 @@ import { callControlOnce } from '../../src/base/control/control-client.ts'
 import type { DatabaseView } from '../../src/databases/views.ts'
 import { type CommandResult, until } from '../support/processes/nodes.ts'
 import { collectWarnings, watchLogsIn } from '../support/processes/warnings.ts'
-import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+import { expectOnlyWarnings, OF_A_KILLED_NODE } from '../support/expected-warnings.ts'
 
-expectOnlyWarnings()
+expectOnlyWarnings(...OF_A_KILLED_NODE)
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const readme = await readFile(join(root, 'README.md'), 'utf8')

@@ -9,6 +9,12 @@ const OF_A_BUSY_MACHINE = [
   /suspect|does not answer pings|is degraded|is slow/,
 ]
 
+/** For the guides that kill or stop a node with a primary. */
+export const OF_A_KILLED_NODE = [
+  /failed, as seen by|^alert fired: .*(?:has failed|has one copy left)|has taken over/,
+  /is not followed: .* is down|has no leader/,
+]
+
 /** Call it at the top of a test file. */
 export function expectOnlyWarnings(...expected: readonly RegExp[]): void {
   const warnings = recordWarnings()

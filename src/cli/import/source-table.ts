@@ -9,7 +9,7 @@ import { grantedMemoryBytes } from '../../base/process/granted-memory.ts'
 import type { TableColumn, TableNotice, TableSettings } from '../../engines/file-tables.ts'
 import { openDataFiles } from '../../engines/files/tables/open-data-files.ts'
 import { STRAY_CELLS } from '../../engines/files/columns/column-notices.ts'
-import { ORDER_KINDS } from '../../engines/files/order/column-suspicions.ts'
+import { TEXT_KINDS } from '../../engines/files/doubts/text-notices.ts'
 import { whereSettingsGo } from '../../engines/files/tables/table-doubts.ts'
 import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
 import { createResultDecoder } from '../../query-protocol/results/decoder.ts'
@@ -112,7 +112,7 @@ export async function openSourceTable(
 
 /** An import sorts nothing, so text such as `99 min` is no doubt. Words among numbers are one. */
 function isDoubtOfImport({ isDoubt = false, kind, message }: TableNotice): boolean {
-  return isDoubt && (!ORDER_KINDS.includes(kind) || message.includes(STRAY_CELLS))
+  return isDoubt && (!TEXT_KINDS.includes(kind) || message.includes(STRAY_CELLS))
 }
 
 /** An import reads no configuration file. */

@@ -52,7 +52,8 @@ import {
 } from './statements/open-statement.ts'
 import { noteWrite } from './statements/quick-insert.ts'
 import { ANY } from './statements/table-uses.ts'
-import { OrderDoubts, type OrderNotices } from '../files/order/order-doubts.ts'
+import { JudgedTable } from '../files/doubts/judged-table.ts'
+import { TextDoubts, type TextNotices } from '../files/doubts/text-doubts.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
 import { isolationLevelOf, readMarks, SERIALIZABLE_MARK } from '../../sql/isolation-marks.ts'
@@ -97,7 +98,7 @@ export class Engine implements DuckDbEngine {
   readonly #tables: LiveTables | null
   readonly #instance: duckdb.Database
   readonly #classifier: StatementClassifier
-  readonly #orderDoubts: OrderDoubts
+  readonly #textDoubts: TextDoubts
   readonly #failures: RunFailures
   readonly #pool: ConnectionPool
   /** A separate pool, so that long transactions do not keep queries waiting. */
@@ -128,7 +129,7 @@ export class Engine implements DuckDbEngine {
     this.#tables = tables
     this.#instance = instance
     this.#classifier = classifier
-    this.#orderDoubts = new OrderDoubts(classifier)
+    this.#textDoubts = new TextDoubts(classifier)
     this.#pool = new ConnectionPool(instance, {
       connectionsMax: options.concurrentQueriesMax,
       waitingMax: options.waitingQueriesMax ?? options.concurrentQueriesMax * 4,
@@ -248,14 +249,15 @@ export class Engine implements DuckDbEngine {
     )
   }
 
-  /** Finds the doubts about the text that a query of data files sorts or compares by size. */
-  #judgeOrder(
+  /** Finds the doubts about the text that a query of data files uses. */
+  #judgeText(
     run: Pick<QueryRun, 'call'>,
     request: NamedRequest,
     held: HeldTables,
-  ): Promise<OrderNotices> {
-    const tables = held.states(request.inspection.references?.read ?? [])
-    return this.#orderDoubts.find(request, tables, (work) => run.call(work))
+  ): Promise<TextNotices> {
+    const states = held.states(request.inspection.references?.read ?? [])
+    const tables = states.map((state) => new JudgedTable(state, (work) => run.call(work)))
+    return this.#textDoubts.find(request, tables)
   }
 
   async #execute(request: NamedRequest, execution: Execution): Promise<EngineResult> {
@@ -292,7 +294,7 @@ export class Engine implements DuckDbEngine {
       if (!isProven) await this.#checkViews(run, request, schema)
       if (request.written === SCHEMA_VERSION_QUERY)
         request = await this.#withVersions(request, identity)
-      const ofOrder = held && (await this.#judgeOrder(run, request, held))
+      const ofText = held && (await this.#judgeText(run, request, held))
       // Only a read that comes again is worth listing the tables, which a migration keeps changing.
       const options = { isWhole, schema: isProven ? schema : null, onBegun }
       let encoder: ResultEncoder
@@ -312,7 +314,7 @@ export class Engine implements DuckDbEngine {
       if (writer !== null && mayBeQuick && start.complete) await noteWrite(outline, writer, run)
       if (writer !== null) await run.commit(this.writers, writer)
       held?.release()
-      return withWarnings(respond([start, encoder]), request.inspection, held, ofOrder)
+      return withWarnings(respond([start, encoder]), request.inspection, held, ofText)
     } catch (error) {
       throw await fail(error)
     } finally {
@@ -461,7 +463,7 @@ export class Engine implements DuckDbEngine {
       if (inspection.isDescription === true) return await this.#describe(statement, request)
       await this.#checkViews(statement, request, schema)
       const held = tables?.held
-      const ofOrder = held && (await this.#judgeOrder(statement, request, held))
+      const ofText = held && (await this.#judgeText(statement, request, held))
       const encoder =
         writer === null
           ? new ResultEncoder(
@@ -472,7 +474,7 @@ export class Engine implements DuckDbEngine {
       const start = await encoder.start()
       if (start.complete) await statement.end()
       else statement.markStreaming()
-      return withWarnings(resultOf(statement, start, encoder, fail), inspection, held, ofOrder)
+      return withWarnings(resultOf(statement, start, encoder, fail), inspection, held, ofText)
     } catch (error) {
       throw await fail(error)
     }

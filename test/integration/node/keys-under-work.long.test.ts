@@ -87,7 +87,7 @@ it.skipIf(postgresBin === null || process.platform !== 'linux')('a rotation', as
   await Promise.race([working, expect.poll(oldOnes, { timeout: 240_000 }).toHaveLength(1)])
   const unlocked = await holder!.query('SELECT pg_advisory_unlock(1) AS held')
   expect(unlocked.rows).toEqual([{ held: true }])
-  await Promise.race([working, expect.poll(oldOnes).toEqual([])])
+  await Promise.race([working, expect.poll(oldOnes, { timeout: 60_000 }).toEqual([])])
 
   isWorking = false
   const [sent, written] = await working

@@ -21,6 +21,10 @@ import type { QueryRun } from './query-run.ts'
 
 /** Length of a statement in a log line. */
 const LOGGED_CHARS_MAX = 1_000
+const ABOUT_TEXT =
+  /^Binder Error: .*\bVARCHAR\b|^(?:Conversion|Invalid Input) Error: .*(?:string|field (?:format|value))/
+const ADVICE =
+  /(?: You might need to add| In order to select one| - an explicit cast is|\s+Candidate functions)[^]*/
 
 export interface RunFailuresDeps {
   readonly engine: Pick<DuckDbEngine, 'database' | 'kind' | 'role' | 'isReadOnly'>
@@ -44,6 +48,32 @@ export class RunFailures {
     error: unknown,
   ): Promise<MeshError> {
     await run.end()
+    const failure = await this.#explain(run, request, error)
+    return failure.code === 'ERR_SQL'
+      ? await this.#withRemedy(failure, request, run.signal)
+      : failure
+  }
+
+  /** A column of prices such as `$2.39` is text, and DuckDB's advice of a cast fails too. */
+  async #withRemedy(
+    error: MeshError,
+    { inspection: { references } }: NamedRequest,
+    signal: AbortSignal,
+  ): Promise<MeshError> {
+    const { tables } = this.#deps
+    if (tables === null || references === null || !ABOUT_TEXT.test(error.message)) return error
+    // The table may be gone by now, and the first error matters more than that one.
+    const nextStep = await tables.remedyForText(error.message, references, signal).catch(() => null)
+    if (nextStep === null) return error
+    const message = error.message.replace(ADVICE, '')
+    return new MeshError(error.code, message, { details: error.details, nextStep })
+  }
+
+  async #explain(
+    run: Pick<QueryRun, 'signal'>,
+    request: NamedRequest,
+    error: unknown,
+  ): Promise<MeshError> {
     if (!(error instanceof StreamBrokenError) || run.signal.aborted)
       return this.translate(error, run.signal, request)
     try {

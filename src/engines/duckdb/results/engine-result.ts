@@ -1,7 +1,6 @@
 /** Builds the result that the engine returns for a statement. */
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
-import { concernsColumns } from '../../file-tables.ts'
-import type { OrderNotices } from '../../files/order/order-doubts.ts'
+import type { TextNotices } from '../../files/doubts/text-doubts.ts'
 import type { HeldTables } from '../../files/tables/held-tables.ts'
 import { type EncodedStart, streamResult } from '../../result-stream.ts'
 import type { QueryRun } from '../connections/query-run.ts'
@@ -13,12 +12,11 @@ export function withWarnings(
   result: EngineResult,
   { references, isDescription }: Inspection,
   held: HeldTables | undefined,
-  ofOrder: OrderNotices | undefined,
+  ofText: TextNotices | undefined,
 ): EngineResult {
   if (references === null || isDescription === true) return result
-  const warnings = held?.warnings(references.read, ofOrder)
-  const relevant = warnings?.filter((warning) => concernsColumns(warning, references.columns)) ?? []
-  return relevant.length === 0 ? result : { ...result, warnings: relevant }
+  const warnings = held?.warnings(references, ofText)
+  return warnings === undefined ? result : { ...result, warnings }
 }
 
 /** Builds the result of a started statement. Its batches end the run, however they end. */

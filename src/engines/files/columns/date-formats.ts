@@ -1,5 +1,6 @@
 /** The formats of dates and times. Each accepts only values that its type keeps whole. */
 import { sqlString } from '../../../sql/quoting.ts'
+import { MONTHS } from '../words/calendar.ts'
 import { type CellFormat, fits, padded } from './cell-format.ts'
 
 const HOUR = '(?:[01]?[0-9]|2[0-3])'
@@ -13,7 +14,6 @@ const ISO_DATE = '[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}'
 /** These years are within the range of TIMESTAMP_NS. */
 const MODERN_DATE = '(?:1[7-9]|2[01])[0-9]{2}-[0-9]{1,2}-[0-9]{1,2}'
 
-const MONTHS = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ')
 const MONTH_DAYS = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
 
 /** The letters d, m and y in the order in which a strftime format has day, month and year. */

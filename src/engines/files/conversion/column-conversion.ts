@@ -3,6 +3,7 @@ import type { TableSettings } from '../../file-tables.ts'
 import { dateOrder } from '../columns/date-formats.ts'
 import { isMissingMark } from '../columns/missing-marks.ts'
 import { DECIMAL_DIGITS_MAX, DOUBLE_DIGITS } from '../columns/number-formats.ts'
+import { mayBracketsNegate, tidied } from '../words/tokens.ts'
 import { type CellReading, keyOf } from './cell-readings.ts'
 import { dateReadings } from './written-dates.ts'
 import { numberReadings } from './written-numbers.ts'
@@ -23,11 +24,7 @@ export function readingsOf(
   { decimal, dateFormat = '' }: TableSettings,
 ): CellReading[] {
   if (cell.length > CELL_LENGTH_MAX || !/\d/.test(cell)) return []
-  const plain = cell
-    .replaceAll(/\p{Cf}/gu, '')
-    .replaceAll(/\s+/g, ' ')
-    .replace('\u2212', '-')
-    .trim()
+  const plain = tidied(cell)
   return [...dateReadings(plain, dateOrder(dateFormat)), ...numberReadings(plain, decimal)]
 }
 
@@ -35,6 +32,8 @@ export function readingsOf(
 function misfitReason(cell: string): string {
   const shown = `"${cell.slice(0, CELL_LENGTH_MAX)}"`
   if (/^ *[<>≤≥~]|\d\+$/.test(cell)) return `${shown} is a bound or an estimate, not a value`
+  if (/^ *\(.*\d.*\) *$/.test(cell) && !mayBracketsNegate(cell))
+    return `the brackets of ${shown} may be a minus or a remark`
   if (/^\P{L}?(?<!\d)0\d+\D*$/u.test(cell)) return `${shown} would lose its leading zero`
   return `${shown} is not a number with a plain unit, a time, or a date with a full year`
 }

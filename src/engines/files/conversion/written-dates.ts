@@ -1,5 +1,6 @@
 /** Reads dates, months, quarters and times of day as people write them. */
-import { type Meanings, meaningsOf, wordsOf } from './calendar-words.ts'
+import { type Meanings, meaningsOf } from '../words/calendar.ts'
+import { wordsOf } from '../words/tokens.ts'
 import type { CellReading } from './cell-readings.ts'
 
 const CLOCK =

@@ -1,11 +1,11 @@
 /** Reads numbers with a unit, a currency, or the apostrophe that spreadsheets put before a sign. */
 import type { DecimalSign } from '../columns/cell-format.ts'
-import { meaningsOf, wordsOf } from './calendar-words.ts'
+import { meaningsOf } from '../words/calendar.ts'
+import { CURRENCY_CODES, isMoney, mayBracketsNegate, wordsOf } from '../words/tokens.ts'
 import type { CellReading } from './cell-readings.ts'
 
 const CURRENCY = `[A-Z]{0,3}\\p{Sc}[A-Z]{0,2}`
-const CURRENCY_CODES = Intl.supportedValuesOf('currency')
-const PREFIX = `(?:${CURRENCY}|%) ?|(?:${CURRENCY_CODES.join('|')}|kr\\.?|Rs\\.?|Rp)(?: |(?=-.*\\.))`
+const PREFIX = `(?:${CURRENCY}|%) ?|(?:${[...CURRENCY_CODES].join('|')}|kr\\.?|Rs\\.?|Rp)(?: |(?=-.*\\.))`
 const QUANTITY = new RegExp(
   `^([-+]?)(${PREFIX})?([-+]?)([.,]?\\d(?:[\\d.,'’ ]*\\d)?)( ?)(${CURRENCY}|[%‰]|°[CF]?|\\p{L}[\\p{L}\\p{M}/²³]*\\.?)?$`,
   'u',
@@ -32,13 +32,14 @@ const digitsWith = (sign: DecimalSign, gaps: string): RegExp =>
 const DIGITS = { '.': digitsWith('.', ",'’ "), ',': digitsWith(',', ".'’ ") }
 
 export function numberReadings(cell: string, decimal?: DecimalSign): CellReading[] {
+  if (cell.includes('(') && !mayBracketsNegate(cell)) return []
   const signed = cell.replace(/^'(?!\d\d$)/, '').replace(/^([^\d(]*)\((.*)\)$/, '-$1$2')
   const [, before = '', prefix = '', after = '', digits, gap, suffix = ''] =
     QUANTITY.exec(signed) ?? []
   if (digits === undefined || (before !== '' && after !== '')) return []
   if (/^'?\+[\d ]{7,}$|^(?:19|20)\d0s$/.test(cell) || !isUnit(suffix, gap === '')) return []
   // A word after an amount of money may be a factor in any language, unless it names the currency.
-  if (prefix !== '' && /^\p{L}/u.test(suffix) && !CURRENCY_CODES.includes(suffix)) return []
+  if (prefix !== '' && /^\p{L}/u.test(suffix) && !CURRENCY_CODES.has(suffix)) return []
   const unit = `${prefix.trim()} ${suffix}`.trim()
   const minus = before + after === '-' ? '-' : ''
   // The comma of $1,200 separates thousands, whereas that of 1,659 € may be a decimal sign.
@@ -48,7 +49,7 @@ export function numberReadings(cell: string, decimal?: DecimalSign): CellReading
     if (whole === undefined || whole.includes(variant)) return []
     const value =
       minus + (whole.replaceAll(/\D/g, '') || '0') + (fraction === undefined ? '' : `.${fraction}`)
-    return [{ kind: 'numbers', unit, variant, value, mayBeCode: unit === '' && CODE.test(cell) }]
+    return [{ kind: 'numbers', unit, variant, value, mayBeCode: !isMoney(cell) && CODE.test(cell) }]
   })
 }
 

@@ -2,7 +2,8 @@
  * Reads a text as a measure: a date, a time or a quantity. It goes by where the numbers stand among
  * the words, and so needs to know neither the format nor the unit.
  */
-import { isEnglishName, WORD } from './calendar-names.ts'
+import { isEnglishName } from '../words/calendar.ts'
+import { isMoney, mayBracketsNegate, NUMBER, withAsciiDigits, WORD } from '../words/tokens.ts'
 
 export interface Measure {
   readonly isDate: boolean
@@ -26,14 +27,10 @@ const CLOCK = /\d:\d\d(?!\d)|\d \d\d?\.\d\d\.\d\d/
 const DATE_IN_DIGITS = /^\d\d?([-./]) ?\d\d?\1 ?\d\d(?!\d)|^\d\d?\/\d\d?$/
 const PART_OF_YEAR =
   /^(?:[QH]\d\W+|\d[QH]\W*|(?:spring|summer|autumn|fall|winter) \d\d)(?:FY)?\d\d$/i
-const NUMBER = /(?:\d+|(?<![\p{L}\d])(?=\.\d))(?:[.,]\d+|[ '’]\d{3}(?!\d))*(?:[ed][-+]?\d+$)?/giu
-/** Abbreviations of currencies that have no sign of their own. */
-const CURRENCY = /\p{Sc}|^\W*(?:kr|Rs|S?Fr|Rp|RM|zł|Kč|Ft|R(?= ))[. ]*-?$/u
-export const CURRENCY_CODES = new Set(Intl.supportedValuesOf('currency'))
 
 /** Returns null for a name, an address, an identifier or a sentence. */
 export function readMeasure(cell: string): Measure | null {
-  const text = plain(cell)
+  const text = withAsciiDigits(cell)
   const digits = text.match(/\d+/g)
   if (digits === null) return null
   const words = text.match(WORD) ?? []
@@ -41,24 +38,6 @@ export function readMeasure(cell: string): Measure | null {
   const date = readDate(text, digits, words)
   if (date !== null && date.needsMonth !== true) return date
   return readQuantity(text) ?? date
-}
-
-/** Writes the digits, dashes and spaces of any script as ASCII. */
-function plain(cell: string): string {
-  if (/^[ -~]*$/.test(cell)) return cell.trim()
-  return cell
-    .normalize('NFKC')
-    .replace(/\p{Cf}|\u066c/gu, '')
-    .replace(/[\p{Pd}\u2212]/gu, '-')
-    .replaceAll('\u066b', '.')
-    .replace(/(?!\d)\p{Nd}/gu, (digit) => {
-      // Unicode keeps the ten digits of each script in a row.
-      const code = digit.codePointAt(0) ?? 0
-      let value = 0
-      while (/\p{Nd}/u.test(String.fromCodePoint(code - value - 1))) value++
-      return String(value % 10)
-    })
-    .trim()
 }
 
 function readDate(text: string, digits: string[], words: readonly string[]): Measure | null {
@@ -98,11 +77,7 @@ function readQuantity(text: string): Measure | null {
   const words = [prefix, ...units].join(' ').match(WORD) ?? []
   const signs = text.match(/[%‰]/g) ?? []
   if (numbers.length > 4 || words.length > numbers.length + 3) return null
-  const isMoney = [prefix, ...units].some(
-    (part) =>
-      CURRENCY.test(part) || CURRENCY_CODES.has(/\b([A-Z]{3})(?: -?)?$/.exec(part)?.[1] ?? ''),
-  )
-  if (!isMoney && !UNIT.test(text)) {
+  if (!isMoney(text) && !UNIT.test(text)) {
     if (LABEL.test(text)) return null
     // A word before a whole number makes a label, such as `Room 12`. `PT5M` is a duration.
     const isQualified =
@@ -112,7 +87,8 @@ function readQuantity(text: string): Measure | null {
     if (units.some((unit) => /\p{L}[.,]? \p{L}/u.test(unit) && /\p{Lu}\p{Ll}/u.test(unit)))
       return null
   }
-  const sign = /[-(]/.test(prefix) || units.at(-1) === '-' ? -1 : 1
+  const isLoss = prefix.includes('(') && mayBracketsNegate(text)
+  const sign = isLoss || prefix.includes('-') || units.at(-1) === '-' ? -1 : 1
   const bound = /[<≤]/.test(prefix) ? -1 : Number(/[>≥]/.test(prefix))
   const key = (decimal: string): number[] => {
     const [first = 0, ...others] = numbers.map((number) => valueOf(number, decimal))

@@ -1,6 +1,7 @@
 /** Tells names that begin with a number, such as `7 Up`, from quantities such as `7 Seasons`. */
-import { areCalendarNames } from './calendar-names.ts'
-import { CURRENCY_CODES, type Measure, UNIT } from './measures.ts'
+import { areCalendarNames } from '../words/calendar.ts'
+import { CURRENCY_CODES } from '../words/tokens.ts'
+import { type Measure, UNIT } from './measures.ts'
 
 type Entry = [text: string, measure: Measure]
 

@@ -3,8 +3,9 @@
  * of its different values are measures. It is cleared only if their text order is their order.
  */
 import { isMissingMark } from '../columns/missing-marks.ts'
-import { areCalendarNames, isEnglishName, WORD } from './calendar-names.ts'
-import { CURRENCY_CODES, type Measure, readMeasure } from './measures.ts'
+import { areCalendarNames, isEnglishName } from '../words/calendar.ts'
+import { CURRENCY_CODES, WORD } from '../words/tokens.ts'
+import { type Measure, readMeasure } from './measures.ts'
 import { withoutNames } from './numbered-names.ts'
 import { isSurelyBefore } from './unit-order.ts'
 

@@ -1,8 +1,7 @@
 /** Compares measures whose units or months differ, where those have one well-known meaning. */
-import { isEnglishName } from './calendar-names.ts'
+import { isEnglishName, MONTHS } from '../words/calendar.ts'
 import type { Measure } from './measures.ts'
 
-const MONTHS = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ')
 const DAY = 86_400
 const SCALES: ReadonlyArray<Readonly<Record<string, number>>> = [
   {
@@ -24,6 +23,13 @@ export function isSurelyBefore(a: Measure, b: Measure): boolean {
   return SCALES.some(
     (scale) => Math.max(...sizesOf(a, scale)) * MARGIN < Math.min(...sizesOf(b, scale)),
   )
+}
+
+/** Names the size of a measure whatever its unit is, so that `1 h` equals `60 min`. */
+export function sizeOf(measure: Measure): string | null {
+  const sizes = SCALES.map((scale) => sizesOf(measure, scale)[0] ?? NaN)
+  const isKnown = measure.words.length === 1 && sizes.some((size) => size > 0)
+  return isKnown ? sizes.join(' ') : null
 }
 
 /** Counts months since the year 0; NaN without a full year and the English name of a month. */

@@ -1,8 +1,11 @@
 /** The tables of a query or transaction, from their refresh until its snapshot is taken. */
 import { boundWarnings, type QueryWarning } from '../../../query-protocol/core/warnings.ts'
+import type { TableReferences } from '../../duckdb/statements/table-references.ts'
 import type { TableNotice } from '../../file-tables.ts'
 import type { TableRecord } from '../cache/table-record.ts'
-import type { OrderNotices, TableState } from '../order/order-doubts.ts'
+import { concerns } from '../doubts/doubt-reach.ts'
+import type { TableState } from '../doubts/judged-table.ts'
+import type { TextNotices } from '../doubts/text-doubts.ts'
 import { isReadInPlace } from './table-files.ts'
 import type { LiveTable } from './live-table.ts'
 import type { TableDoubts } from './table-doubts.ts'
@@ -53,11 +56,14 @@ export class HeldTables {
     })
   }
 
-  /** The open doubts of the named tables in the snapshot; undefined without any. */
-  warnings(names: readonly string[], ofOrder?: OrderNotices): readonly QueryWarning[] | undefined {
-    const all = names.flatMap((name) => [
-      ...this.#warningsOf(name),
-      ...this.#doubts.warnings(name, ofOrder?.get(name) ?? []),
+  /** The open doubts in the snapshot that can change a query; undefined without any. */
+  warnings(
+    { read, columns }: TableReferences,
+    ofText?: TextNotices,
+  ): readonly QueryWarning[] | undefined {
+    const all = read.flatMap((name) => [
+      ...this.#warningsOf(name).filter((warning) => concerns(warning, columns)),
+      ...this.#doubts.warnings(name, ofText?.get(name) ?? []),
     ])
     return all.length === 0 ? undefined : boundWarnings(all)
   }

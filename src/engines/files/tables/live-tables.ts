@@ -13,7 +13,8 @@ import type { EngineFailure } from '../../duckdb/sql-error.ts'
 import type { TableReferences } from '../../duckdb/statements/table-references.ts'
 import { ALL_TABLES } from '../table-options.ts'
 import { CacheSpace } from '../cache/cache-space.ts'
-import { withOrderNotices } from '../order/order-doubts.ts'
+import { JudgedTable } from '../doubts/judged-table.ts'
+import { remedyForText, withTextNotices } from '../doubts/text-doubts.ts'
 import { statOf } from './file-stat.ts'
 import { LiveTable } from './live-table.ts'
 import { passedOverStep, withPassedOver } from './passed-over.ts'
@@ -203,6 +204,20 @@ export class LiveTables {
     return passed === null ? step : `${passed} ${step}`
   }
 
+  /** Names the remedy when a statement has taken text for numbers or dates. */
+  async remedyForText(
+    message: string,
+    { read, columns }: TableReferences,
+    signal: AbortSignal,
+  ): Promise<string | null> {
+    const tables = read.flatMap((name) => {
+      const table = this.#tables.get(name)
+      return table?.record ? this.#judged(table, table.record, signal) : []
+    })
+    const remedy = await remedyForText(message, tables, columns)
+    return remedy && this.#deps.doubts.withPlace(remedy.table, remedy.step)
+  }
+
   #fileError(file: string): MeshError {
     const name = file.split('/').at(-1) ?? file
     const table = tableName(stemOf(name))
@@ -277,22 +292,26 @@ export class LiveTables {
 
   async #report(table: LiveTable): Promise<TableReport> {
     const report = table.report()
-    const { name, record, files } = table
+    const { record } = table
     if (record === null || report.state !== 'ready') return report
-    const isSeen = (): boolean => table.record === record && table.refreshing === null
     const { signal } = this.#closing
     try {
-      const state = { name, record, isInPlace: isReadInPlace(files?.format), isSeen }
-      const notices = await withOrderNotices(report.notices, state, (work) =>
-        this.#deps.store.read(signal, work),
-      )
-      return { ...report, notices }
+      return {
+        ...report,
+        notices: await withTextNotices(report.notices, this.#judged(table, record, signal)),
+      }
     } catch (error) {
       if (signal.aborted) throw closedError()
-      if (isSeen()) throw error
+      if (isSettled(table, record)) throw error
       // The table was replaced meanwhile, and may have lost a column.
       return table.report()
     }
+  }
+
+  #judged(table: LiveTable, record: TableRecord, signal: AbortSignal): JudgedTable {
+    const isInPlace = isReadInPlace(table.files?.format)
+    const state = { name: table.name, record, isInPlace, isSeen: () => isSettled(table, record) }
+    return new JudgedTable(state, (work) => this.#deps.store.read(signal, work))
   }
 
   /** Tables that no query has needed have no digest yet. */
@@ -338,6 +357,10 @@ export class LiveTables {
     this.#closing.abort()
     await this.#refresher.close()
   }
+}
+
+function isSettled(table: LiveTable, record: TableRecord): boolean {
+  return table.record === record && table.refreshing === null
 }
 
 function withNeed(tables: readonly LiveTable[], needs: Wanted['needs']): Wanted[] {

@@ -1,7 +1,7 @@
 /** Decides which notices of a table are open doubts, and turns those into warnings of a query. */
 import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
-import { ORDER_KINDS } from '../order/column-suspicions.ts'
+import { TEXT_KINDS } from '../doubts/text-notices.ts'
 
 export class TableDoubts {
   readonly #database: string
@@ -31,14 +31,19 @@ export class TableDoubts {
       })
   }
 
+  /** Adds to a next step where the settings of a table go. */
+  withPlace(table: string, step: string): string {
+    return `${step} ${whereSettingsGo(this.#database, table)}`
+  }
+
   #isOpen(table: string, { isDoubt, kind }: TableNotice): boolean {
-    const kinds = ORDER_KINDS.includes(kind) ? ORDER_KINDS : [kind]
+    const kinds = TEXT_KINDS.includes(kind) ? TEXT_KINDS : [kind]
     const { accept = [] } = this.#settings.get(table) ?? {}
     return isDoubt === true && !kinds.some((same) => accept.includes(same))
   }
 
   #nextStep(table: string, { kind, nextStep }: TableNotice): string {
-    const accept = `If the table is right as it is, set accept: [${kind}]. ${whereSettingsGo(this.#database, table)}`
+    const accept = this.withPlace(table, `If the table is right as it is, set accept: [${kind}].`)
     return nextStep === null ? accept : `${nextStep} ${accept}`
   }
 }

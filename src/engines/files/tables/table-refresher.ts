@@ -10,7 +10,7 @@ import {
 } from '../../duckdb/connections/engine-threads.ts'
 import type { CacheSpace } from '../cache/cache-space.ts'
 import { type ContentSums, sumContent } from '../cache/content-sums.ts'
-import { handleAppended } from '../order/order-doubts.ts'
+import { handleAppended } from '../doubts/judged-table.ts'
 import { compareGrowing, grownFile, type Growing, isOnlyTouched } from './file-growth.ts'
 import { type FileStat, isSameStat, statOf } from './file-stat.ts'
 import { TableChecks } from './table-checks.ts'

@@ -1,4 +1,4 @@
-/** DuckDB's functions, by their effect on the order of text. Any other passes its text on. */
+/** DuckDB's functions, by their effect on text. Any other passes its text on. */
 
 const oneOf = (...patterns: readonly string[]): RegExp => new RegExp(`^(?:${patterns.join('|')})$`)
 
@@ -18,5 +18,25 @@ export const DROPS_TEXT = oneOf(
   '.*position|.*indexof|instr|strpos|ascii|ord|unicode|.*levenshtein|.*similarity|jaccard|hamming',
   '.*contains|.*_has.*|.*_with|prefix|suffix|regexp_(?:matches|full_match)|.*like_escape|!?~.*|\\^@',
 )
+/** Functions that return one of their texts, or a list of them, as it is. */
+export const KEEPS_TEXT = oneOf(
+  '[lr]?trim|unnest|nullif|if|ifnull|any_value|arbitrary|first|last|.*_value|lag|lead|min|max|mode',
+  'list|array_agg|.*_extract.*',
+)
+/** Functions that test their arguments for equality. */
+export const MATCHES = oneOf('nullif|(?:list|array)_(?:contains|has.*|position|indexof)|=|<>')
+/** Functions that bring equal values of their argument together. */
+export const GROUPS = oneOf(
+  'mode|histogram|approx_count_distinct|approx_top_k|.*_(?:distinct|unique)',
+)
+/** Functions that look for their second argument, with the pattern of LIKE that does the same. */
+export const SEARCHES: ReadonlyMap<string, string> = new Map([
+  ...['~~', '!~~', '~~*', '!~~*', 'like_escape', 'ilike_escape'].map(
+    (name) => [name, '#'] as const,
+  ),
+  ...['starts_with', 'prefix', '^@'].map((name) => [name, '#%'] as const),
+  ...['ends_with', 'suffix'].map((name) => [name, '%#'] as const),
+  ['contains', '%#%'],
+])
 /** Types that keep text, or may have it inside. */
 export const TEXT_TYPE = /^(?:.*char.*|text|string|json|variant|blob|bytea)$/

@@ -1,26 +1,37 @@
 /**
- * Follows the text of tables through DuckDB's parse tree of a query, to each place that sorts it,
- * compares its size or takes its extremes. Where the tree leaves open which column is meant, all
- * candidates count. DuckDB cannot export a bound plan that has parameters or reads Parquet.
+ * Follows the text of tables through DuckDB's parse tree of a query, to each place that orders,
+ * compares or groups it. Where the tree leaves open which column is meant, all candidates count.
+ * DuckDB cannot export a bound plan that has parameters or reads Parquet.
  */
 import { isMapping } from '../../../base/json-fields.ts'
 import {
+  blurred,
+  type Column,
+  inside,
+  type Origin,
+  originsAt,
+  originsOf,
+  renamed,
+  resolve,
+  type Scope,
+  united,
+  within,
+} from './query-scope.ts'
+import {
   CALLS_AGGREGATE,
   DROPS_TEXT,
+  GROUPS,
+  KEEPS_TEXT,
+  MATCHES,
   ORDERS,
   ORDERS_BY_SECOND,
+  SEARCHES,
   TEXT_TYPE,
-} from './order-functions.ts'
-
-/** A column of a table, and the fields that the query takes from it. */
-export interface Origin {
-  readonly table: string
-  readonly column: string
-  readonly fields: readonly string[]
-}
+} from './text-functions.ts'
 
 /** The texts that one place of a query compares with each other. */
-export interface Ordering {
+export interface TextUse {
+  readonly how: 'order' | 'match' | 'pattern' | 'group'
   readonly origins: readonly Origin[]
   readonly literals: readonly string[]
   /** The names or numbers of parameters. */
@@ -29,55 +40,31 @@ export interface Ordering {
 
 type Node = Readonly<Record<string, unknown>>
 
-interface Column {
-  /** Null stands for any number of columns with unknown names. */
-  readonly name: string | null
-  readonly origins: readonly Origin[]
-  readonly relation?: string
-  /** USING has merged the column into another, so that `*` leaves it out. */
-  readonly isMerged?: boolean
-}
-
-interface Scope {
-  /** The columns in reach, the nearest first. */
-  readonly levels: ReadonlyArray<readonly Column[]>
-  readonly ctes: ReadonlyMap<string, readonly Column[]>
-}
-
 const BY_SIZE = /LESSTHAN|GREATERTHAN|BETWEEN/i
+const BY_EQUALITY = /^COMPARE_(?:(?:NOT_?)?(?:EQUAL|IN|DISTINCT_FROM))$/i
 const TRUTH = /^(?:COMPARE_|CONJUNCTION_|OPERATOR_(?:IS_|NOT)|GROUPING)/i
 
 const nodeOf = (value: unknown): Node => (isMapping(value) ? value : {})
 const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
 const nodesOf = (value: unknown): Node[] => listOf(value).filter(isMapping)
 const nameOf = (value: unknown): string => (typeof value === 'string' ? value.toLowerCase() : '')
-const originsOf = (columns: readonly Column[]): Origin[] => [
-  ...new Set(columns.flatMap(({ origins }) => origins)),
-]
-const isExact = (columns: readonly Column[]): boolean => columns.every(({ name }) => name !== null)
-const blurred = (columns: readonly Column[]): Column[] => [
-  { name: null, origins: originsOf(columns) },
-]
-const within = (scope: Scope, ...levels: Scope['levels']): Scope => ({
-  ...scope,
-  levels: [...levels, ...scope.levels],
-})
+const namesOf = (value: unknown): string[] => listOf(value).map(nameOf)
 
 /**
  * @param statements as `json_serialize_sql` writes them; undefined if it could not
  * @param tables the names of the columns of each table that the query reads
  */
-export function findOrderings(
+export function findUses(
   statements: unknown,
   tables: ReadonlyMap<string, readonly string[]>,
-): Ordering[] {
+): TextUse[] {
   const tracer = new Tracer(tables)
   tracer.query(nodeOf(nodesOf(statements)[0]?.['node']), { levels: [], ctes: new Map() })
-  return tracer.orderings
+  return tracer.uses
 }
 
 class Tracer {
-  readonly orderings: Ordering[] = []
+  readonly uses: TextUse[] = []
   readonly #tables = new Map<string, readonly Column[]>()
 
   constructor(tables: ReadonlyMap<string, readonly string[]>) {
@@ -92,11 +79,10 @@ class Tracer {
     return blurred([...this.#tables.values()].flat())
   }
 
-  #order(origins: readonly Origin[], operands: readonly unknown[] = []): void {
-    const bare = (node: Node): Node =>
-      node['class'] === 'CAST' || node['class'] === 'COLLATE' ? bare(nodeOf(node['child'])) : node
-    const nodes = nodesOf(operands).map(bare)
-    this.orderings.push({
+  #use(how: TextUse['how'], origins: readonly Origin[], operands: readonly unknown[] = []): void {
+    const nodes = constantsOf(operands)
+    this.uses.push({
+      how,
       origins,
       literals: nodes.flatMap((node) => literalOf(node, 'STRING') ?? []),
       parameters: nodes
@@ -105,8 +91,22 @@ class Tracer {
     })
   }
 
-  #orderEach(columns: readonly Column[]): void {
-    for (const { origins } of columns) this.#order(origins)
+  #useEach(how: TextUse['how'], columns: readonly Column[]): void {
+    for (const { name, origins } of columns)
+      // The origins of columns with unknown names are not compared with each other.
+      for (const some of name === null && how !== 'order' ? origins.map((one) => [one]) : [origins])
+        this.#use(how, some)
+  }
+
+  /** A key of ORDER BY, GROUP BY or DISTINCT ON may name a column of the result. */
+  #useKey(how: TextUse['how'], written: Node, columns: readonly Column[], scope: Scope): void {
+    const key = written['class'] === 'COLLATE' ? nodeOf(written['child']) : written
+    const position = literalOf(key, 'INTEGER') ?? key['index']
+    const path = namesOf(key['column_names'])
+    const named = columns.filter(({ name }) => path.length === 1 && name === path[0])
+    if (key['class'] === 'STAR' && key['expr'] === undefined) this.#useEach(how, columns)
+    else if (position !== undefined) this.#use(how, originsAt(columns, Number(position) - 1))
+    else this.#use(how, named.length > 0 ? originsOf(named) : this.#value(key, scope))
   }
 
   /** Returns the columns of a query's result. */
@@ -115,17 +115,19 @@ class Tracer {
     const scope = { ...outer, ctes }
     for (const { key, value } of nodesOf(nodeOf(node['cte_map'])['map'])) {
       const { query_node: query, aliases } = nodeOf(value)
-      ctes.set(nameOf(key), renamed(this.query(nodeOf(query), scope), aliases))
+      ctes.set(nameOf(key), renamed(this.query(nodeOf(query), scope), namesOf(aliases)))
     }
     if (node['type'] === 'SELECT_NODE') return this.#select(node, scope)
     if (node['type'] === 'SET_OPERATION_NODE') {
       const branches = nodesOf(node['children']).map((child) => this.query(child, scope))
       const columns = united(branches, node['setop_type'] === 'UNION_BY_NAME')
+      const keepsAll = node['setop_all'] !== false && nameOf(node['setop_type']).startsWith('union')
+      if (!keepsAll) this.#useEach('group', columns)
       this.#modifiers(node, columns, within(scope, columns, branches.flat()))
       return columns
     }
     if (node['type'] === 'RECURSIVE_CTE_NODE') {
-      let columns = renamed(this.query(nodeOf(node['left']), scope), node['aliases'])
+      let columns = renamed(this.query(nodeOf(node['left']), scope), namesOf(node['aliases']))
       const size = (): number => columns.flatMap(({ origins }) => origins).length
       // Each round can move a text on by one column.
       for (let round = 0, before = -1; round <= columns.length && before !== size(); round++) {
@@ -135,7 +137,7 @@ class Tracer {
       }
       return columns
     }
-    this.#orderEach(this.#anyColumn)
+    this.#useEach('order', this.#anyColumn)
     return this.#anyColumn
   }
 
@@ -145,6 +147,7 @@ class Tracer {
       select_list: items,
       modifiers: _modifiers,
       cte_map: _ctes,
+      group_expressions: keys,
       ...clauses
     } = node
     const columns: Column[] = []
@@ -159,28 +162,25 @@ class Tracer {
       }
     }
     this.#value(clauses, scope)
+    for (const key of nodesOf(keys)) this.#useKey('group', key, columns, scope)
+    if (node['aggregate_handling'] === 'FORCE_AGGREGATES') this.#useEach('group', columns)
     this.#modifiers(node, columns, scope)
     return columns
   }
 
   #modifiers(node: Node, columns: readonly Column[], scope: Scope): void {
-    for (const { orders, ...others } of nodesOf(node['modifiers'])) {
+    for (const { orders, distinct_on_targets: keys, ...others } of nodesOf(node['modifiers'])) {
       this.#value(others, scope)
-      for (const order of nodesOf(orders)) {
-        const written = nodeOf(order['expression'])
-        const key = written['class'] === 'COLLATE' ? nodeOf(written['child']) : written
-        const position = literalOf(key, 'INTEGER') ?? key['index']
-        const path = listOf(key['column_names']).map(nameOf)
-        const named = columns.filter(({ name }) => path.length === 1 && name === path[0])
-        if (key['class'] === 'STAR' && key['expr'] === undefined) this.#orderEach(columns)
-        else if (position !== undefined) this.#order(originsAt(columns, Number(position) - 1))
-        else this.#order(named.length > 0 ? originsOf(named) : this.#value(key, scope))
-      }
+      for (const { expression } of nodesOf(orders))
+        this.#useKey('order', nodeOf(expression), columns, scope)
+      for (const key of nodesOf(keys)) this.#useKey('group', key, columns, scope)
+      if (others['type'] === 'DISTINCT_MODIFIER' && keys === undefined)
+        this.#useEach('group', columns)
     }
   }
 
   #from(node: Node, scope: Scope): readonly Column[] {
-    const columns = renamed(this.#source(node, scope), node['column_name_alias'])
+    const columns = renamed(this.#source(node, scope), namesOf(node['column_name_alias']))
     const relation = nameOf(node['alias'] ?? node['table_name'])
     return relation === '' ? columns : columns.map((column) => ({ ...column, relation }))
   }
@@ -202,7 +202,7 @@ class Tracer {
         return this.#join(node, scope)
       case 'SHOW_REF':
         if (node['show_type'] === 'SUMMARY')
-          this.#orderEach(this.query(nodeOf(node['query']), scope))
+          this.#useEach('order', this.query(nodeOf(node['query']), scope))
         return blurred([])
       case 'PIVOT': {
         const { source, aggregates, pivots, unpivot_names: values } = node
@@ -211,6 +211,8 @@ class Tracer {
           values === undefined ? aggregates : pivots,
           within(scope, columns),
         )
+        for (const { pivot_expressions: keys } of nodesOf(pivots))
+          this.#use('group', this.#value(keys, within(scope, columns)))
         return [{ name: null, origins }, ...columns]
       }
       default: {
@@ -229,11 +231,13 @@ class Tracer {
     const both = [...left, ...right]
     this.#value(join, within(scope, both))
     const shared =
-      join['ref_type'] === 'NATURAL'
-        ? left.map(({ name }) => name)
-        : listOf(join['using_columns']).map(nameOf)
+      join['ref_type'] === 'NATURAL' ? left.map(({ name }) => name) : namesOf(join['using_columns'])
+    for (const key of shared) {
+      const sides = both.filter(({ name }) => name === key)
+      if (sides.length > 1) this.#use('match', originsOf(sides))
+    }
     if (join['ref_type'] === 'ASOF')
-      this.#order(originsOf(both.filter(({ name }) => name === shared.at(-1))))
+      this.#use('order', originsOf(both.filter(({ name }) => name === shared.at(-1))))
     if (join['join_type'] === 'SEMI' || join['join_type'] === 'ANTI') return [...left]
     return [
       ...left,
@@ -254,6 +258,8 @@ class Tracer {
     if (columns.length === 0) return [{ name: null, origins: resolve([relation], scope) }]
     // A pattern of plain words needs no regular expression, which a client could make slow.
     const pattern = nameOf(literalOf(nodeOf(node['expr']), 'STRING'))
+    // The statement's values choose the columns here, so that its outline cannot stand for it.
+    if (pattern !== '') this.#use('group', [])
     if (/^[\w|]+$/.test(pattern))
       return blurred(
         columns.filter(({ name }) =>
@@ -261,7 +267,7 @@ class Tracer {
         ),
       )
     if ((node['expr'] ?? node['qualified_exclude_list']) !== undefined) return blurred(columns)
-    const excluded = listOf(node['exclude_list']).map(nameOf)
+    const excluded = namesOf(node['exclude_list'])
     return columns
       .filter(({ name }) => name === null || !excluded.includes(name))
       .map(({ name, origins }) => {
@@ -282,7 +288,7 @@ class Tracer {
     if (!isMapping(node)) return []
     switch (node['class']) {
       case 'COLUMN_REF':
-        return resolve(listOf(node['column_names']).map(nameOf), scope)
+        return resolve(namesOf(node['column_names']), scope)
       case 'POSITIONAL_REFERENCE':
         return originsAt(scope.levels[0] ?? [], Number(node['index']) - 1)
       case 'STAR':
@@ -297,15 +303,20 @@ class Tracer {
           : []
       }
       case 'SUBQUERY': {
-        const origins = originsOf(this.query(nodeOf(nodeOf(node['subquery'])['node']), scope))
-        const operand = this.#value(node['child'], scope)
-        if (BY_SIZE.test(nameOf(node['comparison_type']))) this.#order([...operand, ...origins])
+        const query = nodeOf(nodeOf(node['subquery'])['node'])
+        const origins = originsOf(this.query(query, scope))
+        const compared = [...this.#value(node['child'], scope), ...origins]
+        const type = nameOf(node['comparison_type'])
+        const given = [node['child'], query['select_list'], nodeOf(query['from_table'])['values']]
+        if (BY_SIZE.test(type)) this.#use('order', compared)
+        else if (BY_EQUALITY.test(type)) this.#use('match', compared, given)
         return node['subquery_type'] === 'SCALAR' ? origins : []
       }
       default: {
         const type = nameOf(node['type'])
         const origins = this.#value(Object.values(node), scope)
-        if (BY_SIZE.test(type)) this.#order(origins, Object.values(node))
+        if (BY_SIZE.test(type)) this.#use('order', origins, Object.values(node))
+        else if (BY_EQUALITY.test(type)) this.#use('match', origins, Object.values(node))
         const field = type.endsWith('_extract')
           ? literalOf(nodeOf(listOf(node['children'])[1]), 'STRING')
           : undefined
@@ -315,10 +326,18 @@ class Tracer {
   }
 
   #call(node: Node, scope: Scope): readonly Origin[] {
-    const { arguments: given, order_bys: inner, orders, arg_orders: ofArguments, ...others } = node
+    const {
+      arguments: given,
+      order_bys: inner,
+      orders,
+      arg_orders: ofArguments,
+      partitions,
+      ...others
+    } = node
     const name = nameOf(node['function_name'])
     const keys = [nodeOf(inner)['orders'], orders, ofArguments].flatMap(listOf)
-    for (const key of keys) this.#order(this.#value(key, scope))
+    for (const key of keys) this.#use('order', this.#value(key, scope))
+    for (const key of listOf(partitions)) this.#use('group', this.#value(key, scope))
     this.#value(Object.values(others), scope)
     // In `v.max()`, the first argument stands where a schema would.
     const path = listOf(nodeOf(node['qualified_name'])['path']).slice(0, -1).map(nameOf)
@@ -341,16 +360,47 @@ class Tracer {
       values.push(body)
     }
     if (ORDERS_BY_SECOND.test(name)) {
-      this.#order(values[1] ?? [])
+      this.#use('order', values[1] ?? [])
       return values[0] ?? []
     }
     const origins = [...new Set(values.flat())]
     if (CALLS_AGGREGATE.test(name)) {
       const aggregate = nameOf(literalOf(nodeOf(operands.at(-1)), 'STRING') ?? 'max')
-      this.#order(ORDERS.test(aggregate) ? origins : [])
-    } else if (ORDERS.test(name)) this.#order(origins, operands)
-    return DROPS_TEXT.test(name) || name === 'error' ? [] : origins
+      this.#use('order', ORDERS.test(aggregate) ? origins : [])
+    } else if (ORDERS.test(name)) this.#use('order', origins, operands)
+    else if (MATCHES.test(name)) this.#use('match', origins, operands)
+    if (node['distinct'] === true || GROUPS.test(name))
+      for (const value of values) this.#use('group', value)
+    const form = SEARCHES.get(name)
+    if (form !== undefined)
+      this.#search(form, values[0] ?? [], nodeOf(operands.at(isMethod ? 0 : 1)))
+    if (DROPS_TEXT.test(name) || name === 'error') return []
+    return KEEPS_TEXT.test(name)
+      ? origins
+      : origins.map((origin) => (origin.isChanged ? origin : { ...origin, isChanged: true }))
   }
+
+  #search(form: string, origins: readonly Origin[], wanted: Node): void {
+    const text = literalOf(wanted, 'STRING')
+    if (text === undefined) this.#use('pattern', origins, form === '#' ? [wanted] : [])
+    else
+      this.uses.push({
+        how: 'pattern',
+        origins,
+        literals: [form.split('#').join(text)],
+        parameters: [],
+      })
+  }
+}
+
+/** Returns the operands without their casts, and the items of lists among them. */
+function constantsOf(operand: unknown): Node[] {
+  if (!isMapping(operand)) return listOf(operand).flatMap(constantsOf)
+  if (operand['class'] === 'CAST' || operand['class'] === 'COLLATE')
+    return constantsOf(operand['child'])
+  if (operand['type'] === 'ARRAY_CONSTRUCTOR') return constantsOf(operand['children'])
+  if (!/^(?:list_value|unnest)$/.test(nameOf(operand['function_name']))) return [operand]
+  return nodesOf(operand['arguments']).flatMap(({ expression }) => constantsOf(expression))
 }
 
 function literalOf({ literal }: Node, kind: 'STRING' | 'INTEGER'): string | undefined {
@@ -361,60 +411,4 @@ function literalOf({ literal }: Node, kind: 'STRING' | 'INTEGER'): string | unde
 function has(tree: unknown, test: (node: Node) => boolean): boolean {
   if (!isMapping(tree)) return listOf(tree).some((part) => has(part, test))
   return test(tree) || has(Object.values(tree), test)
-}
-
-function inside(origins: readonly Origin[], fields: readonly string[]): readonly Origin[] {
-  return fields.length === 0
-    ? origins
-    : origins.map((origin) => ({ ...origin, fields: [...origin.fields, ...fields] }))
-}
-
-/** Resolves a name such as `v`, `main.t.v`, `v.field`, or `t` for a whole row. */
-function resolve(path: readonly string[], { levels }: Scope): readonly Origin[] {
-  const candidates: Origin[] = []
-  for (const level of levels) {
-    const at =
-      1 + path.slice(0, -1).findIndex((part) => level.some(({ relation }) => relation === part))
-    const columns = at === 0 ? level : level.filter(({ relation }) => relation === path[at - 1])
-    const named = columns.filter(({ name }) => name === path[at])
-    if (named.length > 0) return [...candidates, ...inside(originsOf(named), path.slice(at + 1))]
-    candidates.push(
-      ...inside(originsOf(columns.filter(({ name }) => name === null)), path.slice(-1)),
-    )
-  }
-  const all = levels.flat()
-  const last = path.at(-1) ?? ''
-  // DuckDB names an expression by its text, and the second `v` of a subquery `v_1`.
-  const former = /\W/.test(last) ? '' : last.replace(/_\d+$/, '')
-  const others = all.filter(
-    ({ name, relation }) => relation === last || (former !== last && name === former),
-  )
-  return [...candidates, ...originsOf(others)]
-}
-
-function originsAt(columns: readonly Column[], at: number): readonly Origin[] {
-  return isExact(columns.slice(0, at + 1)) ? (columns[at]?.origins ?? []) : originsOf(columns)
-}
-
-function renamed(columns: readonly Column[], aliases: unknown): readonly Column[] {
-  const named = listOf(aliases).map((alias, at) => ({
-    name: nameOf(alias),
-    origins: originsAt(columns, at),
-  }))
-  return [...named, ...(isExact(columns) ? columns.slice(named.length) : columns)]
-}
-
-function united(branches: ReadonlyArray<readonly Column[]>, isByName: boolean): Column[] {
-  const [first = []] = branches
-  const all = branches.flat()
-  if (!isExact(isByName ? all : first)) return blurred(all)
-  if (isByName)
-    return Array.from(
-      Map.groupBy(all, ({ name }) => name),
-      ([name, same]) => ({ name, origins: originsOf(same) }),
-    )
-  return first.map(({ name }, at) => ({
-    name,
-    origins: [...new Set(branches.flatMap((branch) => originsAt(branch, at)))],
-  }))
 }

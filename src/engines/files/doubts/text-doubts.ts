@@ -1,0 +1,258 @@
+/** Finds the doubts about text that concern one query, or one table as a whole. */
+import { LruMap } from '../../../base/core/lru-map.ts'
+import type { StatementClassifier } from '../../duckdb/statements/classifier.ts'
+import type { NamedRequest } from '../../duckdb/statements/open-statement.ts'
+import type { TableColumn, TableNotice } from '../../file-tables.ts'
+import { QUOTED_NUMBERS } from '../json/json-columns.ts'
+import { fitsPattern, foreignSpelling, type Pair } from '../order/spellings.ts'
+import { misplacedBeside, type Suspicion } from '../order/text-order.ts'
+import type { Cells } from './column-cells.ts'
+import { hasOpenReading } from './column-texts.ts'
+import { readsColumn } from './doubt-reach.ts'
+import type { JudgedTable, Leaves } from './judged-table.ts'
+import type { Origin } from './query-scope.ts'
+import {
+  misplaced,
+  misspelt,
+  stray,
+  strayRowNotice,
+  TEXT_KINDS,
+  textNotice,
+  type TextPlace,
+  textRemedy,
+} from './text-notices.ts'
+import { findUses, type TextUse } from './text-uses.ts'
+
+/** Doubts by the name of their table. */
+export type TextNotices = ReadonlyMap<string, readonly TableNotice[]>
+
+interface Found<Finding> extends TextPlace {
+  readonly table: string
+  readonly finding: Finding
+  /** The labels of all leaves of the column. */
+  readonly labels: readonly string[]
+}
+
+/** What the statements of one outline compare, whatever their values are. */
+interface Compared {
+  readonly columns: ReadonlyArray<readonly TableColumn[]>
+  readonly origins: readonly Origin[]
+}
+
+const STATEMENTS_MAX = 256
+const CACHED_CHARS_MAX = 8192
+
+export class TextDoubts {
+  readonly #parser: Pick<StatementClassifier, 'tree'>
+  readonly #trees = new LruMap<unknown>(STATEMENTS_MAX)
+  /** The outlines that only test for equality. Most of them need no tree. */
+  readonly #matches = new LruMap<Compared>(STATEMENTS_MAX)
+
+  constructor(parser: Pick<StatementClassifier, 'tree'>) {
+    this.#parser = parser
+  }
+
+  /** @param tables the tables that the query reads */
+  async find(request: NamedRequest, tables: readonly JudgedTable[]): Promise<TextNotices> {
+    const notices = new Map<string, TableNotice[]>()
+    if (tables.every(({ texts }) => texts.length === 0)) return notices
+    const said = new Set<string>()
+    const add = (table: string, notice: TableNotice): void => {
+      notices.set(table, [...(notices.get(table) ?? []), notice])
+    }
+    const say = (place: Found<unknown>, finding: string): void => {
+      if (!said.has(`${place.table}.${place.label}`)) add(place.table, textNotice(place, finding))
+      said.add(`${place.table}.${place.label}`)
+    }
+    for (const table of tables) {
+      const words = await table.strayRow()
+      if (words.length > 0) add(table.name, strayRowNotice(words))
+    }
+    const read = await cellsRead(tables, request.inspection.references?.columns, false)
+    for (const use of await this.#uses(request, tables, read)) {
+      const given = [
+        ...use.literals,
+        ...use.parameters.flatMap((name) => textsOf(request.parameters, name)),
+      ]
+      if (use.how === 'order')
+        for (const [place, pair] of await misplacedIn(use, tables, given))
+          say(place, misplaced(pair))
+      else for (const [place, pair] of misspeltIn(use, read, given)) say(place, misspelt(pair))
+    }
+    for (const place of read) if (place.finding.strays.size > 0) say(place, stray(place.finding))
+    return notices
+  }
+
+  async #uses(
+    { written: sql, inspection: { outline } }: NamedRequest,
+    tables: readonly JudgedTable[],
+    read: ReadonlyArray<Found<Cells>>,
+  ): Promise<TextUse[]> {
+    const known = this.#matches.get(outline)
+    const isCurrent = tables.every(({ record }, at) => record.columns === known?.columns[at])
+    if (isCurrent && known?.origins.every((origin) => reached(read, origin).length === 0)) return []
+    const statements = this.#trees.get(sql) ?? (await this.#parser.tree(sql))
+    if (statements === null) return []
+    const names = tables.map(
+      ({ name, record }) => [name, record.columns.map((column) => column.name)] as const,
+    )
+    const uses = findUses(statements, new Map(names))
+    if (sql.length > CACHED_CHARS_MAX) return uses
+    if (uses.length > 0) this.#trees.set(sql, statements)
+    if (uses.every(({ how }) => how === 'match' || how === 'pattern'))
+      this.#matches.set(outline, {
+        columns: tables.map(({ record }) => record.columns),
+        origins: uses.flatMap(({ origins }) => origins),
+      })
+    return uses
+  }
+}
+
+/** Adds the doubts about all columns of a table. Each replaces the reader's notice of its text. */
+export async function withTextNotices(
+  notices: readonly TableNotice[],
+  table: JudgedTable,
+): Promise<TableNotice[]> {
+  const words = await table.strayRow()
+  const doubts = words.length === 0 ? [] : [strayRowNotice(words)]
+  // JSON has identifiers in quotes on purpose. Their notice must not fail a strict import.
+  const quoted = notices
+    .filter(({ message }) => message.endsWith(QUOTED_NUMBERS))
+    .map(({ column }) => column)
+  for (const column of table.texts.filter(({ name }) => !quoted.includes(name))) {
+    if (hasOpenReading(column, table.record)) continue
+    const byLabel = new Map<string, TableNotice>()
+    for (const place of foundIn(table, column, await table.cells(column))) {
+      const { mixed, strays } = place.finding
+      if (strays.size > 0) byLabel.set(place.label, textNotice(place, stray(place.finding)))
+      else if (mixed !== null) byLabel.set(place.label, textNotice(place, misspelt(mixed)))
+    }
+    for (const place of foundIn(table, column, await table.order(column)))
+      if (place.finding.misplaced !== null)
+        byLabel.set(place.label, textNotice(place, misplaced(place.finding.misplaced)))
+    doubts.push(...byLabel.values())
+  }
+  const isReplaced = ({ kind, column }: TableNotice): boolean =>
+    TEXT_KINDS.includes(kind) && doubts.some((doubt) => doubt.column === column)
+  return [...notices.filter((notice) => !isReplaced(notice)), ...doubts]
+}
+
+/**
+ * Returns the remedy for a query that has failed on text, if it reads dates or quantities as text.
+ * @param message DuckDB's error, which may name the column or one of its cells
+ */
+export async function remedyForText(
+  message: string,
+  tables: readonly JudgedTable[],
+  columns: ReadonlySet<string> | undefined,
+): Promise<{ readonly table: string; readonly step: string } | null> {
+  const read = (await cellsRead(tables, columns, true)).filter(
+    ({ finding }) => finding.values.length > 0,
+  )
+  const source = /from source column "?(.+?)"?$/m.exec(message)?.[1]?.toLowerCase()
+  const named = read.filter(({ label }) => label.toLowerCase() === source)
+  const [first, ...others] = named.length > 0 ? named : read
+  if (first === undefined) return null
+  const more = others.length === 0 ? '' : ` The same holds for ${others[0]?.label}.`
+  return { table: first.table, step: textRemedy(first, first.finding) + more }
+}
+
+function foundIn<Finding extends { readonly hasDates: boolean }>(
+  { name: table, record }: JudgedTable,
+  { name: column }: TableColumn,
+  leaves: Leaves<Finding | null>,
+): Array<Found<Finding>> {
+  const place = { table, record, column, labels: [...leaves.keys()] }
+  return [...leaves].flatMap(([label, finding]) =>
+    finding === null ? [] : { ...place, label, finding, hasDates: finding.hasDates },
+  )
+}
+
+async function cellsRead(
+  tables: readonly JudgedTable[],
+  columns: ReadonlySet<string> | undefined,
+  withOpenReadings: boolean,
+): Promise<Array<Found<Cells>>> {
+  const read: Array<Found<Cells>> = []
+  for (const table of tables)
+    for (const column of table.texts)
+      if (readsColumn(columns, column.name))
+        if (withOpenReadings || !hasOpenReading(column, table.record))
+          read.push(...foundIn(table, column, await table.cells(column)))
+  return read
+}
+
+async function misplacedIn(
+  { origins }: TextUse,
+  tables: readonly JudgedTable[],
+  bounds: readonly string[],
+): Promise<Array<readonly [Found<unknown>, Pair]>> {
+  const found: Array<Found<Suspicion>> = []
+  for (const origin of origins) {
+    const table = tables.find(({ name }) => name === origin.table)
+    const column = table?.texts.find(({ name }) => name === origin.column)
+    if (table === undefined || column === undefined) continue
+    found.push(...reached(foundIn(table, column, await table.order(column)), origin))
+  }
+  return found.flatMap((place, _, all) => {
+    const { finding } = place
+    const others = all.flatMap((other) => (other.finding === finding ? [] : other.finding.examples))
+    const pair = finding.misplaced ?? misplacedBeside(finding.examples, [...bounds, ...others])
+    return pair === null ? [] : [[place, pair] as const]
+  })
+}
+
+function misspeltIn(
+  { how, origins }: TextUse,
+  read: ReadonlyArray<Found<Cells>>,
+  given: readonly string[],
+): Array<readonly [Found<unknown>, Pair]> {
+  const whole = origins.flatMap((origin) => (origin.isChanged ? [] : reached(read, origin)))
+  const foreignTo = (place: Found<Cells>): Pair | null => {
+    const { values, hasDates } = place.finding
+    if (!whole.includes(place) || values.length === 0) return null
+    if (how === 'pattern') {
+      const misfit = given.find((pattern) => hasDates && !fitsPattern(values, pattern))
+      return misfit === undefined ? null : [values[0] ?? '', misfit]
+    }
+    const others = whole.flatMap((other) => (other === place ? [] : other.finding.values))
+    return foreignSpelling(values, [...given, ...others], hasDates)
+  }
+  return origins
+    .flatMap((origin) => reached(read, origin))
+    .flatMap((place) => {
+      const pair = place.finding.mixed ?? foreignTo(place)
+      return pair === null ? [] : [[place, pair] as const]
+    })
+}
+
+function reached<Place extends Found<unknown>>(places: readonly Place[], origin: Origin): Place[] {
+  return places.filter(
+    ({ table, column, label, labels }) =>
+      table === origin.table &&
+      column === origin.column &&
+      labelsReached(labels, origin).includes(label),
+  )
+}
+
+/** Returns the labels that the fields lead to; all of them if the query has made up the fields. */
+function labelsReached(labels: readonly string[], origin: Origin): readonly string[] {
+  return origin.fields.reduce((left, field) => {
+    const named = left.filter((label) => fieldsOf(label, origin).includes(field))
+    return named.length > 0 ? named : left
+  }, labels)
+}
+
+function fieldsOf(label: string, { column }: Origin): string[] {
+  return label
+    .slice(column.length)
+    .toLowerCase()
+    .split(/[.[\]]/)
+}
+
+/** A parameter may be a list, as in `= ANY($1)`. */
+function textsOf(parameters: NamedRequest['parameters'], name: string): string[] {
+  const key = Array.isArray(parameters) ? String(Number(name) - 1) : name
+  const value: unknown = Reflect.get(parameters, key)
+  return [value].flat().filter((item) => typeof item === 'string')
+}

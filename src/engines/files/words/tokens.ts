@@ -1,0 +1,61 @@
+/**
+ * The words, numbers and signs of a cell. The readers of dates and numbers share them, and each has
+ * its own policy: `columns` takes plain formats, `conversion` is strict, and `order` is generous.
+ */
+
+export const WORD = /[\p{L}\p{M}]+/gu
+/** With its separators of thousands, its fraction and its exponent. */
+export const NUMBER =
+  /(?:\d+|(?<![\p{L}\d])(?=\.\d))(?:[.,]\d+|[ '’]\d{3}(?!\d))*(?:[ed][-+]?\d+$)?/giu
+export const CURRENCY_CODES: ReadonlySet<string> = new Set(Intl.supportedValuesOf('currency'))
+/** Some currencies have an abbreviation instead of a sign. */
+const CURRENCY = /\p{Sc}|^\W*(?:kr|Rs|S?Fr|Rp|RM|zł|Kč|Ft|R(?= ))[. ]*[-()]?$/u
+
+/** Drops invisible characters, and writes spaces and the minus sign as in ASCII. */
+export function tidied(cell: string): string {
+  return cell
+    .replaceAll(/\p{Cf}/gu, '')
+    .replaceAll(/\s+/g, ' ')
+    .replaceAll('\u2212', '-')
+    .trim()
+}
+
+/** Also writes the digits and dashes of any script as in ASCII. */
+export function withAsciiDigits(cell: string): string {
+  if (/^[ -~]*$/.test(cell)) return cell.trim()
+  return tidied(cell.normalize('NFKC'))
+    .replaceAll('\u066c', '')
+    .replaceAll('\u066b', '.')
+    .replace(/\p{Pd}/gu, '-')
+    .replace(/(?!\d)\p{Nd}/gu, (digit) => {
+      // Unicode keeps the ten digits of each script in a row.
+      const code = digit.codePointAt(0) ?? 0
+      let value = 0
+      while (/\p{Nd}/u.test(String.fromCodePoint(code - value - 1))) value++
+      return String(value % 10)
+    })
+}
+
+/** Returns the words in one case, as the calendars have them. */
+export function wordsOf(text: string): string[] {
+  // Upper case drops the accents of Greek, and changes the dots of the Turkish i.
+  // An abbreviation such as μ.μ. is one word.
+  const folded = text
+    .toUpperCase()
+    .toLowerCase()
+    .normalize('NFKD')
+    .replace(/(?<=(?<!\p{L})\p{L})\.(?=\p{L}\.)/u, '')
+  return folded.replaceAll(/(?<=\p{sc=Greek})\p{M}+|\u0307/gu, '').match(WORD) ?? []
+}
+
+export function isMoney(text: string): boolean {
+  const hasCode = (part: string): boolean =>
+    CURRENCY_CODES.has(/\b([A-Z]{3}) ?[-()]?$/.exec(part)?.[1] ?? '')
+  return text.split(NUMBER).some((part) => CURRENCY.test(part) || hasCode(part))
+}
+
+/** Accountants put losses in brackets. Around any other word, brackets make a remark. */
+export function mayBracketsNegate(text: string): boolean {
+  const words = text.match(WORD) ?? []
+  return words.length === 0 || (isMoney(text) && words.every(({ length }) => length <= 3))
+}
