@@ -9,6 +9,7 @@
  * lexer reads on, so that it never sees less than they do.
  */
 import { blankUnicodeSpaces } from './unicode-spaces.ts'
+import { asKeyword } from './names.ts'
 
 /**
  * DuckDB takes most Unicode spaces for white space, PostgreSQL for letters. Only PostgreSQL has
@@ -93,7 +94,7 @@ export class SqlLexer {
 
   /** The token in upper case if it is a word; otherwise empty. */
   get keyword(): string {
-    return this.kind === 'word' ? this.text.toUpperCase() : ''
+    return this.kind === 'word' ? asKeyword(this.text) : ''
   }
 
   isMark(mark: string): boolean {

@@ -7,6 +7,7 @@
 import { SqlLexer } from './lexer.ts'
 import { nameValue } from './quoting.ts'
 import { hasUnicodeSpace } from './unicode-spaces.ts'
+import { asKeyword, fold } from './names.ts'
 
 export interface SqlToken {
   readonly kind: 'word' | 'name' | 'value' | 'mark'
@@ -22,6 +23,8 @@ export interface SqlToken {
 export interface SqlOutline {
   readonly tokens: readonly SqlToken[]
   readonly text: string
+  /** The number of the statement's values, apart from those in the rows of an INSERT. */
+  readonly values: number
 }
 
 interface Part extends SqlToken {
@@ -49,15 +52,19 @@ export function outlineSql(sql: string): SqlOutline {
   const parts = new OutlineBuilder(lexer)
   while (lexer.next() !== null) parts.addToken()
   // Without the comments and values, DuckDB might replace a space that it keeps in the statement.
-  return { tokens: parts.tokens, text: parts.hasSpaceInName ? sql : parts.text }
+  const text = parts.hasSpaceInName ? sql : parts.text
+  return { tokens: parts.tokens, text, values: parts.values }
 }
 
 class OutlineBuilder {
   /** True if a word or the tag of a dollar quote holds a Unicode space. */
   hasSpaceInName = false
+  values = 0
   readonly #lexer: SqlLexer
   readonly #parts: Part[] = []
   #namesTables = false
+  #isInsert = false
+  #isInRows = false
   /** End of the previous token, even if it was dropped. */
   #lastEnd = 0
 
@@ -78,6 +85,7 @@ class OutlineBuilder {
     const { kind, text } = this.#lexer
     // DuckDB passes over empty statements, so they must not hide the first keyword.
     if (text === ';' && this.#parts.length === 0) return
+    if (!this.#isInRows && (kind === 'string' || kind === 'number')) this.values++
     if (kind === 'word') this.#addWord(text)
     else if (kind === 'string') this.#addString(text)
     else if (kind === 'number') this.#addNumber(text)
@@ -97,9 +105,11 @@ class OutlineBuilder {
   }
 
   #addWord(word: string): void {
-    const text = word.toUpperCase()
+    const text = asKeyword(word)
     if (VALUE_WORDS.has(text) && this.#repeatsValue()) return
     this.hasSpaceInName ||= hasUnicodeSpace(word)
+    this.#isInsert ||= text === 'INSERT'
+    if (text === 'VALUES' || text === 'WHERE') this.#isInRows = this.#isInsert && text === 'VALUES'
     this.#add('word', text, word)
   }
 
@@ -155,9 +165,14 @@ function isValue(part: Part | undefined): boolean {
   )
 }
 
+/** Returns the name that PostgreSQL reads in a word or a quoted name; null for other tokens. */
+export function nameOf(token: SqlToken | undefined): string | null {
+  return token?.kind === 'word' ? fold(token.text) : token?.kind === 'name' ? token.text : null
+}
+
 /** Returns the names that may be calls of functions, in lower case. */
 export function calledNames(tokens: readonly SqlToken[]): Set<string> {
-  return new Set(possibleCalls(tokens).map(({ text }) => text.toLowerCase()))
+  return new Set(possibleCalls(tokens).map(({ text }) => fold(text)))
 }
 
 /** Returns each name before a parenthesis, unless it is certainly that of a table. */

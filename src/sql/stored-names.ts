@@ -1,5 +1,6 @@
 /** The names of a DuckDB database's objects, among which the PostgreSQL port resolves a name. */
 import { parseTableRecord } from './table-record.ts'
+import { fold } from './names.ts'
 
 export interface StoredName {
   readonly kind: 'schema' | 'table' | 'view' | 'index' | 'sequence' | 'type'
@@ -25,11 +26,6 @@ export const NAMES_QUERY = `${['schema', 'table', 'view', 'sequence', 'type']
       WHERE database_name = current_database()${kind === 'view' || kind === 'type' ? ' AND NOT internal' : ''}`,
   )
   .join(' UNION ALL ')} ORDER BY 1`
-
-/** Both DuckDB and PostgreSQL fold only ASCII letters. */
-export function fold(name: string): string {
-  return /[A-Z]/.test(name) ? name.replace(/[A-Z]/g, (letter) => letter.toLowerCase()) : name
-}
 
 /** Reads the rows of `NAMES_QUERY`. */
 export function readNames(rows: ReadonlyArray<readonly string[]>): StoredNames {

@@ -4,6 +4,7 @@
  */
 import { LruMap } from '../../base/core/lru-map.ts'
 import { parseTableRecord } from '../../sql/table-record.ts'
+import { fold } from '../../sql/names.ts'
 
 /** Runs a query that sees this version. @throws the engine's own error */
 export type Query = (sql: string) => Promise<string[][]>
@@ -36,9 +37,10 @@ const LISTS = {
     WHERE system.main.regexp_matches(
     system.main.regexp_replace(sql, 'DEFAULT\((nextval\(''[^'']*''\)|''[^'']*''|[\d.]+)\)', '', 'g'),
     'DEFAULT|CHECK|GENERATED')`,
-  /** The names of the columns with the type INTERVAL, with any quotes. */
+  /** The names of the columns that may hold an INTERVAL, with any quotes. */
   intervals: String.raw`table_name, unnest(system.main.regexp_extract_all(
-    sql, '("[^"]+"|[^\s(]+) "?(?i:INTERVAL)\b', 1)) FROM system.main.duckdb_tables()`,
+    sql, '("(?:[^"]|"")+"|[^\s(]+) "?(?i:INTERVAL|STRUCT)\b', 1)) FROM system.main.duckdb_tables()
+    WHERE system.main.regexp_matches(sql, '(?i)INTERVAL')`,
   keys: `table_name, system.main.to_json(constraint_column_names)
     FROM system.main.duckdb_constraints() WHERE constraint_type IN ('PRIMARY KEY', 'UNIQUE')`,
   /** DuckDB's own foreign keys, by the table that they refer to. */
@@ -68,7 +70,7 @@ export class SchemaVersion {
   async list(name: keyof typeof LISTS, query: Query): Promise<List> {
     const list =
       this.#lists.get(name) ??
-      Map.groupBy(await query(`SELECT ${LISTS[name]}`), ([key = '']) => key.toLowerCase())
+      Map.groupBy(await query(`SELECT ${LISTS[name]}`), ([key = '']) => fold(key))
     this.#lists.set(name, list)
     return list
   }
@@ -79,10 +81,10 @@ export class SchemaVersion {
     const keys: ForeignKey[] = []
     const add = (child: string, from: readonly string[], parent: string, to: readonly string[]) =>
       keys.push({
-        child: child.toLowerCase(),
-        childColumns: from.map((name) => name.toLowerCase()),
-        parent: parent.toLowerCase(),
-        parentColumns: to.map((name) => name.toLowerCase()),
+        child: fold(child),
+        childColumns: from.map(fold),
+        parent: fold(parent),
+        parentColumns: to.map(fold),
       })
     for (const [parent, rows] of await this.list('referenced', query))
       for (const [, child = '', from = '', to = ''] of rows)

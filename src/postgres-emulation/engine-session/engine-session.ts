@@ -26,6 +26,7 @@ export class EngineSession implements ClientSession {
   #drained: PromiseWithResolvers<void> | null = null
   /** The latest work that may commit, or fetch the rows of a commit. */
   #working: Promise<void> | null = null
+  #isWorking = false
   #isPaused = false
   #isClosed = false
   #onIdle: (() => void) | null = null
@@ -45,7 +46,7 @@ export class EngineSession implements ClientSession {
       },
     })
     this.#machine = new SessionMachine(this.#settings)
-    this.#work = new MeshWork(deps, this.#settings)
+    this.#work = new MeshWork(deps, this.#settings, () => this.#isWorking)
   }
 
   get activity(): Activity {
@@ -58,6 +59,7 @@ export class EngineSession implements ClientSession {
   }
 
   receive(messages: Buffer): void {
+    this.#work.handleActivity()
     this.#perform(this.#machine.handleMessages(messages))
   }
 
@@ -114,12 +116,14 @@ export class EngineSession implements ClientSession {
     // Backpressure: start no work while the client is behind with reading.
     if (this.#drained !== null) await this.#drained.promise
     let next: () => SessionEffect[]
+    this.#isWorking = true
     try {
       const result = await this.#work.perform(work)
       next = () => this.#machine.handleResult(result)
     } catch (error) {
       next = () => this.#machine.handleFailure(error)
     }
+    this.#isWorking = false
     if (!this.#isClosed) this.#perform(next())
   }
 

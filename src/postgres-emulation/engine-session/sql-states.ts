@@ -160,6 +160,7 @@ function describeError(error: unknown): Described {
   const { code, message, nextStep, details } = error
   if (isLockTimeout(error))
     return { code: '55P03', message: 'canceling statement due to lock timeout' }
+  if (details['reason'] === 'stalled') return { code: '57014', message, hint: nextStep }
   const known = KNOWN_MESSAGES[code]
   if (known !== undefined) return { code: '57014', message: known }
   if (code !== 'ERR_SQL')

@@ -4,6 +4,7 @@
  */
 import { SqlLexer } from '../../sql/lexer.ts'
 import { nameValue, stringValue, sqlIdentifier } from '../../sql/quoting.ts'
+import { fold } from '../../sql/names.ts'
 import { invalidValue, SettingError } from './setting-error.ts'
 import { offsetZone } from './value-forms.ts'
 
@@ -91,7 +92,7 @@ function readSet(reader: Reader): SettingStatement {
     !reader.takeWord('to')
   )
     throw reader.mistake()
-  const isOfNames = name.toLowerCase() === 'search_path'
+  const isOfNames = fold(name) === 'search_path'
   return { kind: 'set', name, value: readValue(reader, 'default', isOfNames), isLocal }
 }
 
@@ -146,7 +147,7 @@ function readName(reader: Reader): string {
   do {
     const token = reader.take()
     if (token?.kind !== 'word' && token?.kind !== 'name') throw reader.mistake()
-    parts.push(token.kind === 'word' ? token.text.toLowerCase() : token.text)
+    parts.push(token.kind === 'word' ? fold(token.text) : token.text)
   } while (reader.takeMark('.'))
   return parts.join('.')
 }
@@ -197,7 +198,7 @@ function readCall(reader: Reader): SettingCall | null {
   do {
     const token = reader.take()
     if (token?.kind !== 'text' && token?.kind !== 'word') return null
-    values.push(token.kind === 'word' && token.text.toLowerCase() === 'null' ? null : token.text)
+    values.push(token.kind === 'word' && fold(token.text) === 'null' ? null : token.text)
   } while (reader.takeMark(','))
   const [name, second] = [values[0] ?? '', values[1]]
   if (!reader.takeMark(')') || values.length > 3 || (isSet && values.length < 3)) return null
@@ -255,7 +256,7 @@ class Reader {
   /** Whether the token `ahead` positions after the next one is this word. */
   isWord(ahead: number, word: string): boolean {
     const token = this.#tokens[this.#at + ahead]
-    return token?.kind === 'word' && token.text.toLowerCase() === word
+    return token?.kind === 'word' && fold(token.text) === word
   }
 
   takeWord(word: string): boolean {

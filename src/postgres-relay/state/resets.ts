@@ -4,6 +4,7 @@
  */
 import { SqlLexer } from '../../sql/lexer.ts'
 import { nameValue, sqlIdentifier } from '../../sql/quoting.ts'
+import { fold } from '../../sql/names.ts'
 import { quote } from './session-state.ts'
 
 export interface Reset {
@@ -98,7 +99,6 @@ function namesOf(tokens: readonly string[]): readonly string[] {
 
 function literals(name: string, value: string): string {
   const items = NAME_LIST.test(name) ? value.match(LIST_ITEM) : null
-  const folded = (item: string): string => item.replace(/[A-Z]/g, (one) => one.toLowerCase())
-  const values = items?.map((item) => (item.startsWith('"') ? nameValue(item) : folded(item)))
+  const values = items?.map((item) => (item.startsWith('"') ? nameValue(item) : fold(item)))
   return (values ?? [value]).map(quote).join(', ')
 }

@@ -34,6 +34,7 @@ import {
   withConsequence,
 } from './engine-transactions.ts'
 import { type LocalRunDeps, runLocally } from '../placement/local-run.ts'
+import { STILL_ACTIVE } from '../../sql/isolation-marks.ts'
 import type { AcrossDatabases, PartTransaction } from './across-databases.ts'
 import { TransactionSlots } from './transaction-slots.ts'
 
@@ -236,6 +237,11 @@ export class OpenTransactions {
     const refusal = refusalOf(open.access)
     if (refusal !== null) throw refusal
     table.handleStart(clock.nowMs(), id)
+    if (request.sql === STILL_ACTIVE) {
+      table.handleFinish(clock.nowMs(), id)
+      this.#timer.rearm()
+      return this.#done(route)
+    }
     countRunning(1)
     return await runLocally(this.#deps, {
       route,

@@ -150,7 +150,10 @@ export class BulkSender {
         this.#error ??= new MeshError(
           'ERR_QUERY_TIMEOUT',
           `the consumer read nothing of the result for ${this.#context.stallMs} ms`,
-          { nextStep: 'Read the result without long pauses, or ask for less.' },
+          {
+            nextStep: 'Read the result without long pauses, or ask for less.',
+            details: { reason: 'stalled' },
+          },
         )
         // The transport still holds data, so the next query could not use the stream either.
         if (this.#writer.isBlocked) this.#stream.abort(this.#error)

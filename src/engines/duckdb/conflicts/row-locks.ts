@@ -18,6 +18,7 @@ import type { Query } from '../schema-version.ts'
 import { estimateRows } from '../statements/estimate-rows.ts'
 import { tablesRead } from '../statements/read-tables.ts'
 import { ANY } from '../statements/table-uses.ts'
+import { fold } from '../../../sql/names.ts'
 import { conflictError, withTriggers } from './find-conflict.ts'
 import type { TableUse } from './footprint.ts'
 import type { Writer, WriterStatement } from './writer.ts'
@@ -162,13 +163,13 @@ async function lockingQuery(
   )
   const at = fromPosition(sql)
   const withoutRowIds = await writer.schema.list('withoutRowIds', writer.query)
-  const nameOf = (table: Node): string => String(table['table_name']).toLowerCase()
+  const nameOf = (table: Node): string => fold(String(table['table_name']))
   // A column, new names of columns, or a query of WITH may hide the row id.
   const isPlain = (table: Node): boolean =>
     table['type'] === 'BASE_TABLE' &&
     table['column_name_alias'] === undefined &&
     !withoutRowIds.has(nameOf(table)) &&
-    !defined.some(({ key }) => key.toLowerCase() === nameOf(table))
+    !defined.some(({ key }) => fold(key) === nameOf(table))
   if (at === null || locked.length === 0 || !locked.every(isPlain)) return null
   const ids = locked.map(
     (table, index) =>

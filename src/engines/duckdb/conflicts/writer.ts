@@ -20,6 +20,8 @@ import { estimateRows } from '../statements/estimate-rows.ts'
 import { type SchemaView, tablesRead } from '../statements/read-tables.ts'
 import { ANY } from '../statements/table-uses.ts'
 import { countUpdatedRows } from '../statements/updated-rows.ts'
+import { fold } from '../../../sql/names.ts'
+import { nameValue } from '../../../sql/quoting.ts'
 import {
   addsChildren,
   conflictError,
@@ -253,7 +255,7 @@ export class Writer implements SchemaView {
   ): Promise<boolean> {
     if (this.changesSchema || this.isMigration) return true
     const isAlone = this.#isSingle && this.others.length === 0
-    if (isAlone && !(await this.#maySetInterval(statement, changes))) return true
+    if (isAlone && !(await this.#maySetInterval(changes))) return true
     const all = await withTriggers(changes, this)
     const updated = all.tables.filter((table) => all.has(table, 'update'))
     if (updated.length === 0) return false
@@ -275,18 +277,16 @@ export class Writer implements SchemaView {
   }
 
   /** In place, DuckDB skips a new value that equals the old one, as `30 days` does `1 month`. */
-  async #maySetInterval(
-    { outline }: WriterStatement,
-    changes: readonly TableUse[],
-  ): Promise<boolean> {
-    const updated = changes.filter(([, change]) => change === 'update')
-    if (updated.length === 0) return false
+  async #maySetInterval(changes: readonly TableUse[]): Promise<boolean> {
+    const assigned = changes.filter(([, change]) => change.startsWith('set '))
+    if (assigned.length === 0) return false
     const intervals = await this.schema.list('intervals', this.query)
-    const names = updated
-      .flatMap(([table]) => intervals.get(table) ?? [])
-      .map(([, name = '']) => name.replaceAll('"', '').toLowerCase())
-    if (names.length === 0) return false
-    return outlineSql(outline).tokens.some(({ text }) => names.includes(text.toLowerCase()))
+    return assigned.some(([table, change]) =>
+      intervals.get(table)?.some(([, name = '']) => {
+        const column = fold(name.startsWith('"') ? nameValue(name) : name)
+        return change === `set ${ANY}` || change === `set ${column}`
+      }),
+    )
   }
 
   async #noteReads({ outline, marks }: WriterStatement): Promise<void> {

@@ -1,4 +1,5 @@
 /** Reads the entry of a write-ahead log that names the table of the rows after it. */
+import { fold } from '../../../sql/names.ts'
 
 /** The first field holds the type of the entry. */
 const FIELDS_AT = 3
@@ -30,7 +31,7 @@ export function loggedTable(payload: Buffer): string | null {
     }
     if (!skip(beforeSchema) || readName() === '' || !skip(beforeTable)) continue
     const table = readName()
-    if (skip(end) && at === payload.length) return table.toLowerCase()
+    if (skip(end) && at === payload.length) return fold(table)
   }
   return null
 }

@@ -41,6 +41,7 @@ import {
   type DuckDBType,
 } from '@duckdb/node-api'
 import { VALUE_DEPTH_MAX } from '../../../query-protocol/core/query-value.ts'
+import { fold } from '../../../sql/names.ts'
 
 /**
  * The engine's limit for one array, applied to the product of all array sizes in a type: a NULL of
@@ -231,8 +232,8 @@ class TypeParser {
       if (name?.kind !== 'word' && name?.kind !== 'quoted') return null
       const type = this.type(depth + 1)
       // The engine compares member names without case.
-      if (type === null || seen.has(name.text.toLowerCase())) return null
-      seen.add(name.text.toLowerCase())
+      if (type === null || seen.has(fold(name.text))) return null
+      seen.add(fold(name.text))
       names.push(name.text)
       types.push(type)
     } while (this.#takes(','))

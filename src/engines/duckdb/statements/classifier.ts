@@ -42,6 +42,7 @@ import {
 import type { TableReferences } from './table-references.ts'
 import { readTree, type StatementTree } from './statement-tree.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
+import { fold } from '../../../sql/names.ts'
 
 /** Facts about a statement, read before it runs. */
 export interface Inspection {
@@ -103,6 +104,8 @@ const CACHE_ENTRIES_MAX = 1024
 /** Longer statements are not cached. */
 const CACHED_CHARACTERS_MAX = 8192
 /** A statement is parsed again for at most this many names that look like refused calls. */
+/** DuckDB takes seconds and a gigabyte to read so many values, and cannot be interrupted then. */
+const VALUES_MAX = 200_000
 const PROBES_MAX = 64
 const MACRO_DEPTH_MAX = 8
 /** Tables recorded for statistics; a statement rarely joins more. */
@@ -236,6 +239,7 @@ export class StatementClassifier implements Classifier {
     if (known !== undefined) return known
     try {
       const outline = outlineSql(sql)
+      if (outline.values > VALUES_MAX) throw tooManyValues(outline.values)
       const changes = this.#changes
       const shared = await this.#shared(outline, sql)
       const inspection = {
@@ -395,7 +399,7 @@ export class StatementClassifier implements Classifier {
     const { tokens } = outlineSql(sql)
     let probes = 0
     for (const call of possibleCalls(tokens)) {
-      const name = call.text.toLowerCase()
+      const name = fold(call.text)
       if (!isRefusedFunction(name) || !this.ownFunctions.known.has(name)) continue
       const isQualified = tokens[tokens.indexOf(call) - 1]?.text === '.'
       if (isQualified || ++probes > PROBES_MAX) checkFunctions([name])
@@ -500,4 +504,12 @@ function parserError(tree: StatementTree, sql: string, from: number): MeshError 
     },
     sql,
   )
+}
+
+function tooManyValues(values: number): MeshError {
+  const message = `the statement has ${values} values, and at most ${VALUES_MAX} are allowed`
+  return new MeshError('ERR_QUERY_TOO_LARGE', message, {
+    nextStep:
+      "Load the values into a table and join it, or pass them as one text: IN (SELECT unnest(string_to_array('1,2,3', ','))::bigint).",
+  })
 }

@@ -3,6 +3,7 @@
  * the table `t`, and `WITH t AS (SELECT 1) FROM t` does not.
  */
 import { isMapping } from '../../../base/json-fields.ts'
+import { fold } from '../../../sql/names.ts'
 import { ReferenceReader } from './table-references.ts'
 
 type Node = Readonly<Record<string, unknown>>
@@ -53,5 +54,5 @@ function namesExpression({ type, qualified_name: qualified }: Node, scope: Scope
 }
 
 function lowered(name: unknown): string {
-  return typeof name === 'string' ? name.toLowerCase() : ''
+  return typeof name === 'string' ? fold(name) : ''
 }

@@ -4,7 +4,7 @@
  */
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
-import { fold } from '../../../sql/stored-names.ts'
+import { fold } from '../../../sql/names.ts'
 import { parseTableRecord } from '../../../sql/table-record.ts'
 import type { Query } from '../schema-version.ts'
 

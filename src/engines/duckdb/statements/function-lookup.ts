@@ -22,7 +22,7 @@ export function macroLookup(connection: duckdb.Connection): FunctionLookup {
       const rows = await strings(
         await duckdb.query(
           connection,
-          `SELECT function_type, macro_definition FROM duckdb_functions() WHERE NOT internal AND lower(function_name) = ${sqlString(name)}`,
+          `SELECT function_type, macro_definition FROM duckdb_functions() WHERE NOT internal AND lower(function_name) = lower(${sqlString(name)})`,
         ),
       )
       return rows.length === 0

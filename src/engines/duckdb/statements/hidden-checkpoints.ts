@@ -5,6 +5,7 @@
 import { MeshError } from '../../../base/errors.ts'
 import { calledNames, outlineSql } from '../../../sql/outline.ts'
 import type { Query, SchemaVersion } from '../schema-version.ts'
+import { fold } from '../../../sql/names.ts'
 import type { OutlinedInspection } from './classifier.ts'
 
 export class HiddenCheckpoints {
@@ -44,7 +45,7 @@ export class HiddenCheckpoints {
 /** @param objects the views and macros by name, with their text in the last column */
 function callersOfCheckpoint(objects: ReadonlyArray<[string, readonly string[][]]>): Set<string> {
   const texts = objects.flatMap(([name, rows]) =>
-    rows.map((row) => ({ name, sql: row.at(-1)?.toLowerCase() ?? '' })),
+    rows.map((row) => ({ name, sql: fold(row.at(-1) ?? '') })),
   )
   const callers = new Set<string>()
   for (const { name, sql } of texts.filter((each) => each.sql.includes('checkpoint'))) {
@@ -54,7 +55,6 @@ function callersOfCheckpoint(objects: ReadonlyArray<[string, readonly string[][]
   // The loop also visits the names that it adds.
   for (const caller of callers)
     for (const { name, sql } of texts)
-      if (outlineSql(sql).tokens.some(({ text }) => text.toLowerCase() === caller))
-        callers.add(name)
+      if (outlineSql(sql).tokens.some(({ text }) => fold(text) === caller)) callers.add(name)
   return callers
 }

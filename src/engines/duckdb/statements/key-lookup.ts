@@ -1,5 +1,6 @@
 /** Recognizes a query for one row by its key. Such a result needs no stream. */
 import type { Query, SchemaVersion } from '../schema-version.ts'
+import { fold } from '../../../sql/names.ts'
 
 type Node = Readonly<Record<string, unknown>>
 
@@ -13,9 +14,7 @@ export function lookupOf(query: Node | undefined): Lookup | undefined {
   const from = query?.['from_table'] as Node | undefined
   if (from?.['type'] !== 'BASE_TABLE' || from['column_name_alias'] !== undefined) return undefined
   const columns = fixedColumns(query?.['where_clause'] as Node | undefined)
-  return columns.length === 0
-    ? undefined
-    : { table: String(from['table_name']).toLowerCase(), columns }
+  return columns.length === 0 ? undefined : { table: fold(String(from['table_name'])), columns }
 }
 
 /** @throws the engine's own error */
@@ -28,7 +27,7 @@ export async function isByKey(
   if ((await schema.list('tables', query)).get(table)?.length !== 1) return false
   if ((await schema.list('views', query)).has(table)) return false
   return ((await schema.list('keys', query)).get(table) ?? []).some(([, names = '']) =>
-    (JSON.parse(names) as string[]).every((name) => columns.includes(name.toLowerCase())),
+    (JSON.parse(names) as string[]).every((name) => columns.includes(fold(name))),
   )
 }
 
@@ -37,7 +36,7 @@ function fixedColumns(condition: Node = {}): string[] {
   if (type === 'CONJUNCTION_AND') return (children as Node[]).flatMap(fixedColumns)
   if (type !== 'COMPARE_EQUAL' || !isValue(right as Node)) return []
   const path = ((left as Node)['column_names'] ?? []) as string[]
-  return path.slice(-1).map((name) => name.toLowerCase())
+  return path.slice(-1).map(fold)
 }
 
 function isValue({ class: kind, child }: Node): boolean {

@@ -1,5 +1,6 @@
 import { firstWord } from '../../../sql/statements.ts'
 import type { Query, SchemaVersion } from '../schema-version.ts'
+import { fold } from '../../../sql/names.ts'
 import type { OutlinedInspection } from './classifier.ts'
 
 const INSERT_VALUES = /^INSERT INTO "?(\w+)"?\s*(?:\([\w\s",]*\))? VALUES\b(.*)/is
@@ -20,7 +21,7 @@ export async function mayKeep(
   const [, table, rest = ''] = INSERT_VALUES.exec(outline) ?? []
   if (table !== undefined && !COMPUTES.test(rest)) {
     const lists = [await schema.list('computing', query), await schema.list('triggers', query)]
-    return !lists.some((list) => list.has(table.toLowerCase()))
+    return !lists.some((list) => list.has(fold(table)))
   }
   if (references === null) return ['UPDATE', 'DELETE'].includes(firstWord(outline, 'duckdb'))
   // An argument of a macro, or a query of WITH, may never be used.

@@ -4,8 +4,8 @@
  * rows before it returns one, and a sort by their numbers keeps their order.
  */
 import { SqlLexer } from '../../../sql/lexer.ts'
-import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 import type { SchemaView } from './read-tables.ts'
+import { queryStart } from './table-uses.ts'
 
 /** A keyword or mark, and the number of parentheses around it. Other tokens have no text. */
 interface Token {
@@ -28,32 +28,24 @@ export async function mayReadOwnRows(
   targets: readonly string[],
   { schema, query, classifier }: SchemaView,
 ): Promise<boolean> {
-  if (targets.length === 0 || !/\b(?:from|table)\b/i.test(outline)) return false
-  const views = await schema.list('views', query)
+  if (targets.length === 0) return false
   const texts = new Set([outline])
   let [hasUnion, readsTarget] = [false, false]
   // The loop also visits the texts that it adds.
   for (const text of texts) {
-    const { tokens } = outlineSql(text)
-    for (const [at, token] of tokens.entries()) {
-      const [name, next] = [token.text.toLowerCase(), tokens[at + 1]?.text]
-      const before = wordBefore(tokens, at)
-      hasUnion ||= name === 'union' && next === 'ALL'
-      readsTarget ||= targets.includes(name) && next !== '.' && before !== 'INTO'
-      // Listing the macros is slow, so only the call of an unknown table function does it.
-      const isSource = next === '(' && /^(?:FROM|JOIN)$/.test(before) && /^\w/.test(name)
-      const isMacro = isSource && name !== 'lateral' && !classifier.ownFunctions.known.has(name)
-      const definitions = isMacro ? await schema.list('macros', query) : views
-      for (const row of definitions.get(name) ?? []) texts.add(row.at(-1) ?? '')
+    const { tables, functions, hasUnionAll } = (await classifier.uses.read(text)).sources
+    hasUnion ||= hasUnionAll
+    for (const name of tables) {
+      readsTarget ||= targets.includes(name)
+      for (const [, view = ''] of (await schema.list('views', query)).get(name) ?? [])
+        texts.add(view.slice(queryStart(view)))
     }
+    // Listing the macros is slow, so only the call of an unknown table function does it.
+    for (const name of functions.filter((called) => !classifier.ownFunctions.known.has(called)))
+      for (const [, , body = ''] of (await schema.list('macros', query)).get(name) ?? [])
+        texts.add(body)
   }
   return hasUnion && readsTarget
-}
-
-/** Returns the word before a name and its schema. */
-function wordBefore(tokens: readonly SqlToken[], at: number): string {
-  while (tokens[at - 1]?.text === '.') at -= 2
-  return tokens[at - 1]?.text ?? ''
 }
 
 /** Makes each INSERT of the statement read all the rows of its query first. */

@@ -2,6 +2,7 @@
 import { namesBesideCtes } from './cte-scopes.ts'
 import { type Lookup, lookupOf } from './key-lookup.ts'
 import { ReferenceReader, type TableReferences } from './table-references.ts'
+import { fold } from '../../../sql/names.ts'
 
 /** The answer of `json_serialize_sql`. */
 export interface StatementTree {
@@ -42,7 +43,7 @@ export function readTree(
     reader.handleNode(node)
     const { function_name: name, type } = node
     if (typeof type === 'string' && type.endsWith('_NODE')) changesRows ||= !READING_NODE.test(type)
-    if (typeof name === 'string' && /^[\p{L}_]/u.test(name)) functions.add(name.toLowerCase())
+    if (typeof name === 'string' && /^[\p{L}_]/u.test(name)) functions.add(fold(name))
   }
   const { references } = reader
   const read = references.defined.size === 0 ? references.names : namesBesideCtes(tree.statements)

@@ -1,5 +1,6 @@
 /** Finds in the parse tree of a statement which tables it reads, and whether it reads files. */
 import { isMapping } from '../../../base/json-fields.ts'
+import { fold } from '../../../sql/names.ts'
 
 export interface TableReferences {
   /** Table names in lower case, without schema. */
@@ -46,7 +47,7 @@ export class ReferenceReader {
     const expressions = isMapping(node['cte_map']) ? node['cte_map']['map'] : undefined
     if (Array.isArray(expressions))
       for (const expression of expressions.filter(isMapping))
-        this.#defined.add(textOf(expression['key']).toLowerCase())
+        this.#defined.add(fold(textOf(expression['key'])))
     if (node['type'] === 'BASE_TABLE') this.#handleTable(node)
     else if (node['type'] === 'SHOW_REF')
       this.#readsCatalog ||= /tables/.test(textOf(node['table_name']))
@@ -71,8 +72,8 @@ export class ReferenceReader {
     const { type, ref_type: join, column_name_alias: renamed } = node
     const named = node['column_names'] ?? node['using_columns']
     if (Array.isArray(named)) {
-      for (const name of named) this.#columns.add(textOf(name).toLowerCase())
-      if (named.length > 0) this.#lastParts.add(textOf(named.at(-1)).toLowerCase())
+      for (const name of named) this.#columns.add(fold(textOf(name)))
+      if (named.length > 0) this.#lastParts.add(fold(textOf(named.at(-1))))
     }
     // DuckDB parses the column in month.abs() as the schema of the function.
     const isChained = type === 'FUNCTION' && !['', 'main'].includes(textOf(node['schema']))
@@ -84,15 +85,14 @@ export class ReferenceReader {
   }
 
   #handleTable(node: Node): void {
-    this.#aliases.push(textOf(node['alias']).toLowerCase())
+    this.#aliases.push(fold(textOf(node['alias'])))
     const qualified = node['qualified_name']
     const path = isMapping(qualified) && Array.isArray(qualified['path']) ? qualified['path'] : []
     const parts = path.map(textOf)
     const name = parts.at(-1) ?? ''
     const schema = parts.at(-2) ?? ''
     this.#add(name)
-    this.#readsCatalog ||=
-      schema.toLowerCase() === 'information_schema' || CATALOG_TABLE.test(name.toLowerCase())
+    this.#readsCatalog ||= fold(schema) === 'information_schema' || CATALOG_TABLE.test(fold(name))
     // DuckDB joins the parts of a qualified name, so that orders.csv is a file as well.
     if (
       /[./\\]/.test(parts.slice(0, -1).join('')) ||
@@ -105,7 +105,7 @@ export class ReferenceReader {
   #handleTableMacro({ function_name: macro, arguments: given }: Node): void {
     if (!TABLE_MACRO.test(textOf(macro)) || !Array.isArray(given)) return
     const all = given.filter(isMapping)
-    const source = all.find(({ name }) => textOf(name).toLowerCase() === 'source') ?? all[0]
+    const source = all.find(({ name }) => fold(textOf(name)) === 'source') ?? all[0]
     const expression = source?.['expression']
     if (!isMapping(expression)) return
     const { column_names: path, literal } = expression
@@ -116,12 +116,12 @@ export class ReferenceReader {
 
   #add(name: string): void {
     // A name inside a string may have quotes of its own: query_table('"Orders"').
-    this.#names.add(name.toLowerCase().replace(/^"(.*)"$/, '$1'))
+    this.#names.add(fold(name).replace(/^"(.*)"$/, '$1'))
     if (/[./\\]/.test(name)) this.#file ??= name
   }
 
   #handleFunction(node: Node): void {
-    const name = textOf(node['function_name']).toLowerCase()
+    const name = fold(textOf(node['function_name']))
     if (CATALOG_FUNCTION.test(name)) this.#readsCatalog = true
     if (name !== 'query_table') return
     const [names] = argumentsOf(node)

@@ -9,6 +9,7 @@ import { SqlLexer } from '../../../sql/lexer.ts'
 import { nameValue, stringValue } from '../../../sql/quoting.ts'
 import { KEYS_SCHEMA } from '../../../sql/table-record.ts'
 import { kindOfWrite } from '../file/schema-changes.ts'
+import { fold } from '../../../sql/names.ts'
 import { nodesOf, readTree, type StatementTree } from './statement-tree.ts'
 
 /** Stands for every table, or every column. */
@@ -26,6 +27,12 @@ export interface TableUses {
     readonly names: readonly string[]
     readonly functions: ReadonlySet<string>
   } | null
+  /** What stands in its FROM clauses, even if it may read more. */
+  readonly sources: {
+    readonly tables: readonly string[]
+    readonly functions: readonly string[]
+    readonly hasUnionAll: boolean
+  }
   /** Whether its result is more than a count of changed rows. */
   readonly showsRows: boolean
 }
@@ -67,6 +74,16 @@ function usesInTree(tree: StatementTree): TableUses {
   return {
     changes,
     reads: isBeyondRows ? null : { names, functions },
+    sources: {
+      tables: references.read,
+      functions: nodes.flatMap(({ type, function: source }) =>
+        type === 'TABLE_FUNCTION' ? fold(String((source as Node)['function_name'])) : [],
+      ),
+      hasUnionAll: nodes.some(
+        ({ type, setop_all: isAll }) =>
+          type === 'RECURSIVE_CTE_NODE' || (type === 'SET_OPERATION_NODE' && isAll !== false),
+      ),
+    },
     showsRows: !changesRows || nodes.some((node) => 'returning_list' in node),
   }
 }
@@ -82,10 +99,10 @@ function changesOf(node: Node): TableChange[] {
   const upsert = isMapping(node['on_conflict_info']) ? node['on_conflict_info'] : null
   if (verb === 'UPDATE' || (upsert !== null && upsert['action_type'] !== 'NOTHING')) {
     const { columns = [ANY] } = ((upsert ?? node)['set_info'] ?? {}) as { columns?: string[] }
-    changes.push('update', ...columns.map((name) => `set ${name.toLowerCase() || ANY}` as const))
+    changes.push('update', ...columns.map((name) => `set ${fold(name) || ANY}` as const))
   }
   // An outline may have emptied a string that is the name.
-  return changes.map((change) => [path.at(-1)?.toLowerCase() || ANY, change])
+  return changes.map((change) => [fold(path.at(-1) ?? '') || ANY, change])
 }
 
 /** A checkpoint may change row ids without a change of the table. */
@@ -110,7 +127,20 @@ function usesByNames(sql: string): TableUses {
     (isPlainMerge ? unqualified.slice(2, using) : unqualified).map(({ name }) => name),
   )
   const changes = [...names].flatMap((name) => verbs.map((verb) => [name, verb] as const))
-  return { changes, reads: null, showsRows: verbs.length === 0 || has('RETURNING') }
+  const follows = (pattern: RegExp, at: number): boolean =>
+    pattern.test(unqualified[at - 1]?.keyword ?? '')
+  const named = (test: (name: Name, at: number) => boolean): string[] =>
+    has('FROM') || has('TABLE')
+      ? [...new Set(unqualified.filter(test).map(({ name }) => name))]
+      : []
+  const sources = {
+    tables: named((_, at) => !follows(/^INTO$/, at)),
+    functions: named(
+      ({ end }, at) => follows(/^(?:FROM|JOIN)$/, at) && /^\s*\(/.test(sql.slice(end, end + 80)),
+    ),
+    hasUnionAll: unqualified.some(({ keyword }, at) => keyword === 'ALL' && follows(/^UNION$/, at)),
+  }
+  return { changes, reads: null, sources, showsRows: verbs.length === 0 || has('RETURNING') }
 }
 
 /**
@@ -131,13 +161,14 @@ function usesOfDefinition(sql: string): TableUses {
     .map(({ name }) => name)
   if (has('DROP') && has('CASCADE') && !has('TABLE') && !has('VIEW')) names.push(ANY)
   // The query of a CREATE TABLE may change rows in its WITH clause.
-  const { changes } = usesByNames(has('WITH') ? sql.slice(end) : '')
+  const { changes, sources } = usesByNames(has('WITH') ? sql.slice(end) : '')
   const isDrop = has('DROP') && !has('ALTER') && (has('TABLE') || has('CASCADE'))
   const replaces = isDrop || has('RENAME') || (has('REPLACE') && has('TABLE'))
   const verbs: Change[] = replaces ? ['alter', 'replace'] : ['alter']
   return {
     changes: [...names.flatMap((name) => verbs.map((verb) => [name, verb] as const)), ...changes],
     reads: null,
+    sources,
     showsRows: true,
   }
 }
@@ -169,7 +200,7 @@ function* namesIn(sql: string): Generator<Name> {
     if (kind !== 'word' && kind !== 'name' && kind !== 'string') continue
     const value = kind === 'word' ? text : kind === 'name' ? nameValue(text) : stringValue(text)
     // The lexer does not decode the escapes of U&"…".
-    const name = /^u&/i.test(sql.slice(start, start + 2)) ? ANY : (value ?? '').toLowerCase()
+    const name = /^u&/i.test(sql.slice(start, start + 2)) ? ANY : fold(value ?? '')
     yield { name, keyword, depth, start, end }
   }
 }

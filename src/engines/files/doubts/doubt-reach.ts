@@ -11,6 +11,7 @@
  * The last two depend on the query's values, so text-doubts.ts finds them for each query.
  */
 import type { TableNotice } from '../../file-tables.ts'
+import { fold } from '../../../sql/names.ts'
 
 /** Any other kind concerns the whole table. */
 const OF_A_COLUMN: ReadonlySet<string> = new Set([
@@ -31,6 +32,6 @@ export function concerns(
 /** @param label a column, or a path into one, such as `items[].price` */
 export function readsColumn(columns: ReadonlySet<string> | undefined, label: string): boolean {
   if (columns === undefined) return true
-  const path = label.toLowerCase()
+  const path = fold(label)
   return [...path.matchAll(/[.[]|$/g)].some(({ index }) => columns.has(path.slice(0, index)))
 }

@@ -7,6 +7,7 @@ import type { TableColumn } from '../../file-tables.ts'
 import type { TableRecord } from '../cache/table-record.ts'
 import { isMissingMark } from '../columns/missing-marks.ts'
 import { suspect, type Suspicion } from '../order/text-order.ts'
+import { fold } from '../../../sql/names.ts'
 import { type Cells, ERROR_CELL, type Survey, surveyCells } from './column-cells.ts'
 import {
   type Ask,
@@ -70,7 +71,7 @@ function memoryOf(record: TableRecord, before?: Memory): Memory {
 
 /** Call it when a table has only gained rows at its end, to spare a scan of the earlier ones. */
 export function handleAppended(before: TableRecord, after: TableRecord): void {
-  if (after.columns.every(({ name }) => name.toLowerCase() !== 'rowid'))
+  if (after.columns.every(({ name }) => fold(name) !== 'rowid'))
     memoryOf(after, memories.get(before))
 }
 
@@ -104,7 +105,8 @@ export class JudgedTable {
           found.set(label, await judgeOrder(askOn(connection), from(firstRow)))
         return found
       })
-    const isOrdinary = (found: Leaves<unknown>): boolean => found.values().every((v) => v === null)
+    const isOrdinary = (found: Leaves<unknown>): boolean =>
+      [...found.values()].every((v) => v === null)
     const earlier = ordinaryRows.get(column.name) ?? 0
     const areFewNew = earlier > 0 && earlier >= (1 - APPENDED_SHARE_MAX) * this.record.rows
     let leaves = areFewNew ? await judgeFrom(earlier) : null

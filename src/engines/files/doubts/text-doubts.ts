@@ -6,6 +6,7 @@ import type { TableColumn, TableNotice } from '../../file-tables.ts'
 import { QUOTED_NUMBERS } from '../json/json-columns.ts'
 import { fitsPattern, foreignSpelling, type Pair } from '../order/spellings.ts'
 import { misplacedBeside, type Suspicion } from '../order/text-order.ts'
+import { fold } from '../../../sql/names.ts'
 import type { Cells } from './column-cells.ts'
 import { hasOpenReading } from './column-texts.ts'
 import { readsColumn } from './doubt-reach.ts'
@@ -36,7 +37,8 @@ interface Found<Finding> extends TextPlace {
 /** What the statements of one outline compare, whatever their values are. */
 interface Compared {
   readonly columns: ReadonlyArray<readonly TableColumn[]>
-  readonly origins: readonly Origin[]
+  /** The texts that are tested for equality. Null if anything is ordered or grouped. */
+  readonly origins: readonly Origin[] | null
 }
 
 const STATEMENTS_MAX = 256
@@ -45,8 +47,8 @@ const CACHED_CHARS_MAX = 8192
 export class TextDoubts {
   readonly #parser: Pick<StatementClassifier, 'tree'>
   readonly #trees = new LruMap<unknown>(STATEMENTS_MAX)
-  /** The outlines that only test for equality. Most of them need no tree. */
-  readonly #matches = new LruMap<Compared>(STATEMENTS_MAX)
+  /** Most statements compare no suspected text, and then need no tree of their own. */
+  readonly #outlines = new LruMap<Compared>(STATEMENTS_MAX)
 
   constructor(parser: Pick<StatementClassifier, 'tree'>) {
     this.#parser = parser
@@ -88,23 +90,25 @@ export class TextDoubts {
     tables: readonly JudgedTable[],
     read: ReadonlyArray<Found<Cells>>,
   ): Promise<TextUse[]> {
-    const known = this.#matches.get(outline)
-    const isCurrent = tables.every(({ record }, at) => record.columns === known?.columns[at])
-    if (isCurrent && known?.origins.every((origin) => reached(read, origin).length === 0)) return []
-    const statements = this.#trees.get(sql) ?? (await this.#parser.tree(sql))
-    if (statements === null) return []
-    const names = tables.map(
-      ({ name, record }) => [name, record.columns.map((column) => column.name)] as const,
+    const columns = tables.map(({ record }) => record.columns)
+    const names = new Map(
+      tables.map(({ name, record }) => [name, record.columns.map((column) => column.name)]),
     )
-    const uses = findUses(statements, new Map(names))
-    if (sql.length > CACHED_CHARS_MAX) return uses
-    if (uses.length > 0) this.#trees.set(sql, statements)
-    if (uses.every(({ how }) => how === 'match' || how === 'pattern'))
-      this.#matches.set(outline, {
-        columns: tables.map(({ record }) => record.columns),
-        origins: uses.flatMap(({ origins }) => origins),
-      })
-    return uses
+    let known = this.#outlines.get(outline)
+    if (known?.columns.every((some, at) => some === columns[at]) !== true) {
+      const uses = await this.#usesOf(outline, names)
+      const onlyMatches = uses.every(({ how }) => how === 'match' || how === 'pattern')
+      known = { columns, origins: onlyMatches ? uses.flatMap(({ origins }) => origins) : null }
+      if (outline.length <= CACHED_CHARS_MAX) this.#outlines.set(outline, known)
+    }
+    const isHarmless = known.origins?.every((origin) => reached(read, origin).length === 0)
+    return isHarmless === true ? [] : await this.#usesOf(sql, names)
+  }
+
+  async #usesOf(sql: string, names: ReadonlyMap<string, readonly string[]>): Promise<TextUse[]> {
+    const statements = this.#trees.get(sql) ?? (await this.#parser.tree(sql))
+    if (sql.length <= CACHED_CHARS_MAX) this.#trees.set(sql, statements)
+    return statements === null ? [] : findUses(statements, names)
   }
 }
 
@@ -149,8 +153,8 @@ export async function remedyForText(
   const read = (await cellsRead(tables, columns, true)).filter(
     ({ finding }) => finding.values.length > 0,
   )
-  const source = /from source column "?(.+?)"?$/m.exec(message)?.[1]?.toLowerCase()
-  const named = read.filter(({ label }) => label.toLowerCase() === source)
+  const source = /from source column "?(.+?)"?$/m.exec(message)?.[1]
+  const named = read.filter(({ label }) => label === source)
   const [first, ...others] = named.length > 0 ? named : read
   if (first === undefined) return null
   const more = others.length === 0 ? '' : ` The same holds for ${others[0]?.label}.`
@@ -244,10 +248,7 @@ function labelsReached(labels: readonly string[], origin: Origin): readonly stri
 }
 
 function fieldsOf(label: string, { column }: Origin): string[] {
-  return label
-    .slice(column.length)
-    .toLowerCase()
-    .split(/[.[\]]/)
+  return fold(label.slice(column.length)).split(/[.[\]]/)
 }
 
 /** A parameter may be a list, as in `= ANY($1)`. */

@@ -4,6 +4,7 @@
  * DuckDB cannot export a bound plan that has parameters or reads Parquet.
  */
 import { isMapping } from '../../../base/json-fields.ts'
+import { fold } from '../../../sql/names.ts'
 import {
   blurred,
   type Column,
@@ -47,7 +48,7 @@ const TRUTH = /^(?:COMPARE_|CONJUNCTION_|OPERATOR_(?:IS_|NOT)|GROUPING)/i
 const nodeOf = (value: unknown): Node => (isMapping(value) ? value : {})
 const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
 const nodesOf = (value: unknown): Node[] => listOf(value).filter(isMapping)
-const nameOf = (value: unknown): string => (typeof value === 'string' ? value.toLowerCase() : '')
+const nameOf = (value: unknown): string => (typeof value === 'string' ? fold(value) : '')
 const namesOf = (value: unknown): string[] => listOf(value).map(nameOf)
 
 /**
@@ -259,7 +260,7 @@ class Tracer {
     // A pattern of plain words needs no regular expression, which a client could make slow.
     const pattern = nameOf(literalOf(nodeOf(node['expr']), 'STRING'))
     // The statement's values choose the columns here, so that its outline cannot stand for it.
-    if (pattern !== '') this.#use('group', [])
+    if (literalOf(nodeOf(node['expr']), 'STRING') !== undefined) this.#use('group', [])
     if (/^[\w|]+$/.test(pattern))
       return blurred(
         columns.filter(({ name }) =>

@@ -1,7 +1,7 @@
 /** Reads the setting `search_path`. */
 import { isTemporarySchema } from '../../../sql/hidden-schemas.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
-import { fold } from '../../../sql/stored-names.ts'
+import { fold } from '../../../sql/names.ts'
 import type { CatalogSession } from '../../catalog/types.ts'
 import { unsupported } from '../schema/draft.ts'
 import { textOf } from '../schema/sequence-draws.ts'

@@ -3,6 +3,7 @@ import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { type Fields, listOf, unwrap } from '../syntax/syntax-tree.ts'
 import { castAs, engineTypeOf, isInteger, type SqlType } from '../typed/types.ts'
+import { fold } from '../../../sql/names.ts'
 import { checkActionOrder } from './action-order.ts'
 import { addColumn, addConstraint, addIdentity, defaultOf, setType } from './definitions.ts'
 import { type Draft, unsupported } from './draft.ts'
@@ -294,9 +295,9 @@ export function noConstraint(table: Table, name: string): SessionError {
 
 export function keysTo(draft: Draft, table: Table): ForeignKey[] {
   // An outline lacks DuckDB's own foreign keys.
-  const name = table.name.toLowerCase()
+  const name = fold(table.name)
   for (const other of draft.tables) {
-    const sql = other.outline?.includes(' REFERENCES ') === true ? other.outline.toLowerCase() : ''
+    const sql = other.outline?.includes(' REFERENCES ') === true ? fold(other.outline) : ''
     if (sql.includes(`${name}(`) || sql.includes(sqlIdentifier(name))) draft.need(other)
   }
   return foreignKeysOf(draft.tables).filter(({ reference }) => isSameTable(reference.table, table))

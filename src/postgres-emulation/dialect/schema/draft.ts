@@ -7,6 +7,7 @@ import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { type EngineObjects, hasPublicSchema } from '../../catalog/engine-objects.ts'
 import type { StatementText } from '../syntax/statement-text.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
+import { fold } from '../../../sql/names.ts'
 import {
   changedTriggers,
   checkKey,
@@ -326,7 +327,7 @@ function mayDerive({ name, outline = '' }: Table, key: string): boolean {
   if (key[name.length] !== '_' || !isSameName(key.slice(0, name.length), name)) return false
   // The rest of such a name begins with that of a column.
   const [, first] = /^_([^_]*).*_p?key(?:_\d+)?$/s.exec(key.slice(name.length)) ?? []
-  if (first !== undefined) return outline.toLowerCase().includes(first.toLowerCase())
+  if (first !== undefined) return fold(outline).includes(fold(first))
   return isSameName(key, `${name}_pkey`)
 }
 

@@ -14,6 +14,7 @@ import {
 } from '../syntax/syntax-tree.ts'
 import type { NumberedColumn, Relation } from '../typed/context.ts'
 import { isInteger } from '../typed/types.ts'
+import { fold } from '../../../sql/names.ts'
 import { insertedRows, isDefault, positionOf } from './identities.ts'
 import { findToken, itemEnd, nameAt } from './source.ts'
 import { isSameName } from './tables.ts'
@@ -41,7 +42,7 @@ export const ANY_SEQUENCE: Draw = { sequence: null, kind: 'nextval' }
 
 /** Returns one text for all ways to write a sequence's name. */
 export function sequenceKey(written: string): string {
-  const [schema, name] = recordParameters(written.toLowerCase())
+  const [schema, name] = recordParameters(fold(written))
   return schema === 'main' || schema === 'public' ? name : `${schema}.${name}`
 }
 

@@ -1,6 +1,7 @@
 /** Writes DuckDB's statements for a table. */
 import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { nameParts } from '../syntax/statement-text.ts'
+import { fold } from '../../../sql/names.ts'
 import {
   type Column,
   type Constraint,
@@ -142,7 +143,7 @@ export function storedComment(table: Table): string | null {
 function isDerived(table: Table, { name, kind, columns, isUnnamed }: Constraint): boolean {
   if (isUnnamed === true) return true
   // DuckDB derives names in lower case.
-  if (name !== name.toLowerCase()) return false
+  if (name !== fold(name)) return false
   if (kind === 'p') return name === `${table.name}_pkey`
   return kind === 'u' && name === `${table.name}_${columns.join('_')}_key`
 }

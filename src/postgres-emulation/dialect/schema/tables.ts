@@ -4,7 +4,8 @@
  * is a JSON record in the table's comment, so that it shares the table's transactions and copies.
  */
 import { sqlIdentifier } from '../../../sql/quoting.ts'
-import { fold, indexNames, type StoredName, type StoredNames } from '../../../sql/stored-names.ts'
+import { fold } from '../../../sql/names.ts'
+import { indexNames, type StoredName, type StoredNames } from '../../../sql/stored-names.ts'
 import { parseTableRecord } from '../../../sql/table-record.ts'
 import type { EngineObject, EngineObjects } from '../../catalog/engine-objects.ts'
 import { constraintName } from '../../catalog/object-names.ts'

@@ -5,6 +5,7 @@
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { StatementText } from '../syntax/statement-text.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
+import { fold } from '../../../sql/names.ts'
 import { type Draft, unsupported } from './draft.ts'
 import { nameAt, usesOf } from './source.ts'
 import { isSameName, isSameTable, nameOf, qualified, type TableName } from './tables.ts'
@@ -35,8 +36,8 @@ const RECREATE = 'Drop the view first, and create it again afterwards.'
 
 /** Returns the views whose text has the name anywhere. */
 function viewsWith(draft: Draft, wanted: string): View[] {
-  const written = wanted.replaceAll('"', '""').toLowerCase()
-  const views = draft.objects.views.filter(({ sql }) => String(sql).toLowerCase().includes(written))
+  const written = fold(wanted.replaceAll('"', '""'))
+  const views = draft.objects.views.filter(({ sql }) => fold(String(sql)).includes(written))
   return views.map((object) => {
     const name = nameOf(object, 'view_name')
     const text = new StatementText(String(object['sql']))

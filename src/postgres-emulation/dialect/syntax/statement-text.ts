@@ -4,7 +4,7 @@
  */
 import { SqlLexer, type TokenKind } from '../../../sql/lexer.ts'
 import { nameValue } from '../../../sql/quoting.ts'
-import { fold } from '../../../sql/stored-names.ts'
+import { fold } from '../../../sql/names.ts'
 
 export interface Token {
   readonly kind: Exclude<TokenKind, 'comment'>

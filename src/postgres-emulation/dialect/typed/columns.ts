@@ -3,6 +3,7 @@ import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { cannotTell, unsupported } from '../schema/draft.ts'
 import { isSameName, isSpellingOf } from '../schema/tables.ts'
 import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
+import { fold } from '../../../sql/names.ts'
 import { NotPostgres, type Scope, type Source } from './context.ts'
 import { withOwnUnits } from './outer-intervals.ts'
 import { listSql, nameSql } from './sql-text.ts'
@@ -119,7 +120,7 @@ function wholeRow(source: Source, from: Scope): Field {
   const { alias, isOptional, witness } = source
   const columns = source.columns.map((column) => withOwnUnits(column, from))
   if (isOptional === true && witness === undefined) from.context.witnessed.add(alias)
-  const isUnique = new Set(columns.map(({ name }) => name.toLowerCase())).size === columns.length
+  const isUnique = new Set(columns.map(({ name }) => fold(name))).size === columns.length
   const fields = columns.map(({ name, sql }) => `${nameSql(name)} := ${sql}`)
   const row = isUnique ? `struct_pack(${fields.join(', ')})` : `row(${listSql(columns)})`
   const exists = `${witness} IS NOT NULL`

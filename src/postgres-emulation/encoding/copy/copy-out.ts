@@ -8,6 +8,7 @@ import type { ColumnField } from '../../../query-protocol/results/column-field.t
 import { decodeColumns, decodeFields } from '../../../query-protocol/results/decoder.ts'
 import { type EncodedRows, RowEncoder, type RowOptions } from '../row-encoder.ts'
 import { firstWord } from '../../../sql/statements.ts'
+import { fold } from '../../../sql/names.ts'
 import type { CopyFormat } from './copy-format.ts'
 import type { CopyStatement } from './copy-statement.ts'
 import { lineQuery } from './line-query.ts'
@@ -50,7 +51,7 @@ export async function openCopyOut(
     const fields = await fieldsOf(`SELECT * FROM (${sql}\n)`, run)
     // As a subquery, the second of two columns `a` is called `a_1`.
     const mayBeRenamed = fields.some(({ name }) =>
-      fields.some((other) => name.toLowerCase() === `${other.name.toLowerCase()}_1`),
+      fields.some((other) => fold(name) === `${fold(other.name)}_1`),
     )
     const lines = mayBeRenamed ? null : lineQuery(sql, fields, format)
     if (lines !== null) {

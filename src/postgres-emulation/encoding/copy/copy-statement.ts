@@ -1,6 +1,6 @@
 /** Reads COPY statements, in today's syntax and in the one before PostgreSQL 9.0. */
 import { SqlLexer } from '../../../sql/lexer.ts'
-import type { SqlToken } from '../../../sql/outline.ts'
+import { nameOf, type SqlToken } from '../../../sql/outline.ts'
 import { sqlIdentifier, stringValue } from '../../../sql/quoting.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { type CopyFormat, copyFormat, type OptionValue } from './copy-format.ts'
@@ -126,10 +126,10 @@ class CopyReader extends TokenReader {
 
   /** Reads a name, and converts it to lower case unless it is quoted. */
   #name(): string {
-    const token = this.tokens[this.at]
-    if (token?.kind !== 'name' && token?.kind !== 'word') throw this.syntaxError()
+    const name = nameOf(this.tokens[this.at])
+    if (name === null) throw this.syntaxError()
     this.at++
-    return token.kind === 'name' ? token.text : token.text.toLowerCase()
+    return name
   }
 
   syntaxError(): SessionError {

@@ -8,6 +8,7 @@ import { calledNames, type SqlToken } from '../../../sql/outline.ts'
 import { nameValue } from '../../../sql/quoting.ts'
 import { readSettingStatement } from '../../../postgres-protocol/settings/setting-statement.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
+import { fold } from '../../../sql/names.ts'
 
 export interface LockCall {
   readonly action: 'lock' | 'try' | 'unlock' | 'unlock-all'
@@ -50,9 +51,7 @@ export function readLockCalls(sql: string, outline: readonly SqlToken[]): LockCa
   const [first, ...tokens] = tokensOf(sql)
   const hasClause = tokens.some(
     ({ depth, start, end }, at) =>
-      depth === 0 &&
-      CLAUSES.has(sql.slice(start, end).toLowerCase()) &&
-      tokens[at - 1]?.text !== 'as',
+      depth === 0 && CLAUSES.has(fold(sql.slice(start, end))) && tokens[at - 1]?.text !== 'as',
   )
   if (first?.text !== 'select' || hasClause) throw unsupported()
   return split(tokens, 0).flatMap((item, column) => readItem(sql, item, column) ?? [])
@@ -153,7 +152,7 @@ function tokensOf(sql: string): Token[] {
   while (lexer.next() !== null) {
     const { kind, text: written, start, end } = lexer
     if (lexer.isMark(')') || lexer.isMark(']') || lexer.isMark('}')) depth--
-    const text = kind === 'name' ? nameValue(written) : written.toLowerCase()
+    const text = kind === 'name' ? nameValue(written) : fold(written)
     tokens.push({ text, isName: kind === 'word' || kind === 'name', depth, start, end })
     if (lexer.isMark('(') || lexer.isMark('[') || lexer.isMark('{')) depth++
   }

@@ -20,6 +20,8 @@ export class LockWork {
   /** Null while the session neither has a lock nor asks for one. */
   #keeper: KeeperSession | null = null
   #heldCount = 0
+  /** The lock of the session's temporary tables, of which its client knows nothing. */
+  #ofTables: Lock | null = null
 
   /** `onLost` must stop the session's work. Its client has been sent a fatal error by then. */
   constructor(deps: EmulationDeps, settings: SessionSettings, onLost: () => void) {
@@ -30,6 +32,20 @@ export class LockWork {
 
   get hasLocks(): boolean {
     return this.#heldCount > 0
+  }
+
+  /** Takes the lock of the temporary tables. Its errors speak of them. @throws as `lock` */
+  async lockTables(lock: Lock, signal: AbortSignal): Promise<void> {
+    try {
+      await this.lock(lock, true, signal)
+      this.#ofTables = lock
+    } catch (error) {
+      if (error instanceof Error)
+        error.message = error.message
+          .replace('take advisory locks', 'create temporary tables')
+          .replace(/(?:the )?advisory locks?/, 'temporary tables')
+      throw error
+    }
   }
 
   /** Returns whether the lock was granted. @throws MeshError, SessionError */
@@ -77,6 +93,7 @@ export class LockWork {
   /** Resolves when other sessions can take the locks, or the keeper is gone. Never rejects. */
   async unlock(locks: readonly Lock[]): Promise<void> {
     this.#heldCount -= locks.length
+    if (locks.some(({ key }) => key === this.#ofTables?.key)) this.#ofTables = null
     await this.#keeper?.ask({ ask: 'unlock', locks })
     if (!this.hasLocks) this.close()
   }
@@ -97,6 +114,7 @@ export class LockWork {
     this.#keeper?.leave()
     this.#keeper = null
     this.#heldCount = 0
+    this.#ofTables = null
   }
 
   /** Runs the work until it is cancelled or a timeout of the session ends it. */
@@ -130,16 +148,20 @@ export class LockWork {
 
   /** Ends the session, as the death of a PostgreSQL server would: it must not work unprotected. */
   #handleLost(reason: string): void {
-    const { hasLocks } = this
+    const hasTables = this.#ofTables !== null
+    const lost = [
+      ...(this.#heldCount > Number(hasTables) ? ['advisory locks'] : []),
+      ...(hasTables ? ['temporary tables'] : []),
+    ]
     this.close()
-    if (!hasLocks) return
+    if (lost.length === 0) return
     const fields = {
       S: 'FATAL',
       V: 'FATAL',
       C: '08006',
-      M: 'terminating connection because its advisory locks were lost',
+      M: `terminating connection because its ${lost.join(' and ')} were lost`,
       D: reason === '' ? undefined : reason,
-      H: 'Connect again, and take the locks again. Temporary tables hold a lock, and are lost too.',
+      H: `Connect again, and ${hasTables ? 'repeat the work' : 'take the locks again'}.`,
     }
     this.#deps.output.end(new ServerMessages().error(fields).take())
     this.#onLost()

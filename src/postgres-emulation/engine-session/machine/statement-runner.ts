@@ -170,7 +170,8 @@ function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<
   // The values of parameters can change the translation, but the bytes must stay as described.
   const described = portal.formats.includes(1) ? prepared.description?.columns : null
   const areJsonb = described?.map(({ typeId }) => JSONB_IDS.includes(typeId))
-  const work = { cursor, sql: statement.sql, typeIds: prepared.typeIds, areJsonb }
+  const isRead = statement.command.kind === 'query' && !statement.command.mayWrite
+  const work = { cursor, sql: statement.sql, typeIds: prepared.typeIds, areJsonb, isRead }
   const mayBeTime = (index: number): boolean => {
     const value = parameters[index]
     return typeof value === 'string' && SPACED_OFFSET.test(value)

@@ -44,6 +44,8 @@ export type Work =
       readonly sql: string
       readonly parameters: readonly QueryValue[]
       readonly typeIds?: readonly number[]
+      /** The statement changes nothing, so its client may pause between rows. */
+      readonly isRead?: boolean
       /** Whether the client expects each column as `jsonb`. By default the plan decides. */
       readonly areJsonb?: readonly boolean[] | undefined
     }

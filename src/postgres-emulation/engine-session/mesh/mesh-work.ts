@@ -42,6 +42,7 @@ import { SchemaWork } from './schema-work.ts'
 import { SessionCopy } from './session-copy.ts'
 import { SessionRequests } from './session-requests.ts'
 import { untilNoConflict } from './until-no-conflict.ts'
+import { ReadTimeout } from './read-timeout.ts'
 import { ResultCursor } from './result-cursor.ts'
 import { readToEnd } from '../../../query-protocol/results/encoded-result.ts'
 
@@ -54,6 +55,8 @@ interface RunOptions {
   readonly ask?: (sql: string) => string
   /** The client's text with the hints, if the statement was derived from it. */
   readonly hinted?: string
+  /** Replaces `statement_timeout`. */
+  readonly timeoutMs?: number | undefined
 }
 
 export class MeshWork {
@@ -77,7 +80,11 @@ export class MeshWork {
   #incoming: CopyIn | null = null
   readonly #ask: RunQuery = (sql, parameters) => this.#run(sql, parameters)
 
-  constructor(deps: EmulationDeps, settings: SessionSettings) {
+  readonly #isBusy: () => boolean
+
+  /** @param isBusy whether the session is working for its client */
+  constructor(deps: EmulationDeps, settings: SessionSettings, isBusy: () => boolean) {
+    this.#isBusy = isBusy
     this.#deps = deps
     this.#settings = settings
     const { inspection, login } = deps
@@ -90,7 +97,7 @@ export class MeshWork {
         this.#nextSignal()
         return this.#isDuckDb()
       },
-      lock: (lock) => this.#locks.lock(lock, true, this.#nextSignal()),
+      lock: (lock) => this.#locks.lockTables(lock, this.#nextSignal()),
       isInTransaction: () => this.#transaction !== null,
       unlock: (lock) => this.#locks.unlock([lock]),
       run: async (sql) => await textRows(await this.#run(sql, [])),
@@ -188,6 +195,11 @@ export class MeshWork {
     if (this.#transaction !== null && this.#schema === null)
       throw new SessionError('25001', `${AFTER} must be set before the transaction's first query`)
     await this.#requests.takeAfter()
+  }
+
+  /** The client has sent something. */
+  handleActivity(): void {
+    this.#transaction?.handleActivity()
   }
 
   /** Cancels the running statement. */
@@ -291,7 +303,7 @@ export class MeshWork {
   }
 
   async #openPlan(
-    { cursor, sql, parameters, areJsonb }: WorkOf<'open'>,
+    { cursor, sql, parameters, areJsonb, isRead }: WorkOf<'open'>,
     plan: StatementPlan,
     signal: AbortSignal,
   ): Promise<Opened> {
@@ -310,15 +322,19 @@ export class MeshWork {
         ]),
       }
     }
-    const response = await this.#planner.sequences.run(plan, (sent) =>
-      this.#runPlan(sql, sent, parameters, signal),
-    )
-
+    const timeoutMs = isRead === true ? this.#settings.statementTimeoutMs : null
+    const { clock } = this.#deps.inspection
+    const timeout = timeoutMs === null ? null : new ReadTimeout(clock, timeoutMs, signal)
+    const run = (sent: StatementPlan): Promise<QueryResponse> =>
+      timeout?.during(() =>
+        this.#runPlan(sql, sent, parameters, timeout.signal, { timeoutMs: TIMEOUT_MS_MAX }),
+      ) ?? this.#runPlan(sql, sent, parameters, signal)
+    const response = await this.#planner.sequences.run(plan, run)
     const opened = new ResultCursor(response, {
       ...this.#formats,
       areJsonb: areJsonb ?? plan.typed?.areJsonb,
     })
-    this.#cursors.add(cursor, opened)
+    this.#cursors.add(cursor, timeout?.limit(opened) ?? opened)
     if (plan.afterwards !== undefined)
       await readToEnd((await this.#run(plan.afterwards, [])).batches)
     const { route } = response
@@ -385,10 +401,14 @@ export class MeshWork {
     const request = { ...begin, access, hints, timeoutMs: TIMEOUT_MS_MAX }
     const timeoutError = (): MeshError =>
       notStarted('ERR_QUERY_TIMEOUT', `the transaction did not begin within ${timeoutMs} ms`)
+    const { clock } = this.#deps.inspection
+    const create = (sql: string): QueryRequest => this.#requests.create(sql, [])
+    const deps = { clock, send: this.#requests.send, create, isBusy: this.#isBusy }
     this.#transaction = await withDeadline(
-      { clock: this.#deps.inspection.clock, timeoutMs, signal: this.#closed.signal, timeoutError },
-      (signal) => MeshTransaction.begin(this.#requests.send, request, signal),
+      { clock, timeoutMs, signal: this.#closed.signal, timeoutError },
+      (signal) => MeshTransaction.begin(deps, request, signal),
     )
+    this.handleActivity()
     this.#planner.types.handleTransaction(true)
     if (access === 'read' || !this.#catalog.isDuckDb) return
     this.#schema = new SchemaWork({
@@ -531,7 +551,7 @@ export class MeshWork {
     plan: StatementPlan,
     values: readonly QueryValue[],
     signal: AbortSignal,
-    { ask = (asked) => asked, hinted = sql }: RunOptions = {},
+    { ask = (asked) => asked, hinted = sql, timeoutMs }: RunOptions = {},
   ): Promise<QueryResponse> {
     if (this.#locks.hasLocks) await this.#locks.confirm(signal)
     const verb = firstWord(sql, 'duckdb')
@@ -548,7 +568,12 @@ export class MeshWork {
       const hints = { ...this.#lockHints, ...this.#settings.hintsOf(hinted) }
       const strict = this.#settings.strictHintOf(hinted)
       const dispatch = (mark: string): Promise<QueryResponse> =>
-        this.#dispatch(this.#requests.create(ask(text + mark), parameters), hints, strict, signal)
+        this.#dispatch(
+          this.#requests.create(ask(text + mark), parameters, timeoutMs),
+          hints,
+          strict,
+          signal,
+        )
       return await (this.#schema?.send(dispatch) ?? dispatch(''))
     } catch (error) {
       throw errorOfPlan(await this.#withKeyName(error, resolved), plan)

@@ -6,7 +6,7 @@ import type { Fetched } from '../machine/work.ts'
 
 const KEEP_ALIVE_MS = 10_000
 
-interface Cursor {
+export interface Cursor {
   fetch(rowsMax: number, formats: readonly number[]): Promise<Fetched>
   close(): Promise<void>
   /** Buffers the remaining rows, so that the transaction can run another statement. */

@@ -74,8 +74,11 @@ export class SessionRequests {
     }
   }
 
-  create(sql: string, parameters: readonly QueryValue[]): QueryRequest {
-    const timeoutMs = this.#settings.statementTimeoutMs ?? TIMEOUT_MS_MAX
+  create(
+    sql: string,
+    parameters: readonly QueryValue[],
+    timeoutMs = this.#settings.statementTimeoutMs ?? TIMEOUT_MS_MAX,
+  ): QueryRequest {
     const marked = /pg_temp_[0-9a-f]{16}/.test(sql) ? sql + TEMPORARY_MARK : sql
     const request = toRequest(marked, {
       database: this.#deps.login.database,

@@ -2,7 +2,7 @@
  * Reads the commands that a session answers itself, because engines keep no state between queries:
  * transactions, cursors, prepared statements, settings. Everything else is a query.
  */
-import type { SqlToken } from '../../../sql/outline.ts'
+import { nameOf, type SqlToken } from '../../../sql/outline.ts'
 import { type CopyStatement, readCopyStatement } from '../../encoding/copy/copy-statement.ts'
 import type { TransactionModes } from '../../../postgres-protocol/settings/session-settings.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
@@ -78,10 +78,9 @@ export function mayWrite(command: Command): boolean {
 class CommandReader extends TokenReader {
   /** @throws SessionError */
   name(): string {
-    const token = this.tokens[this.at++]
-    if (token?.kind === 'name') return token.text
-    if (token?.kind === 'word') return token.text.toLowerCase()
-    throw this.syntaxError()
+    const name = nameOf(this.tokens[this.at++])
+    if (name === null) throw this.syntaxError()
+    return name
   }
 
   /** Reads a signed integer; returns null if there is none. */

@@ -23,6 +23,7 @@ import { listSql, nameSql } from '../sql-text.ts'
 import { settled, sqlOf } from '../subqueries.ts'
 import { schemaName } from '../type-names.ts'
 import { BOOL, castAs, type Field, INT8, spellingOf, TEXT, type Value } from '../types.ts'
+import { fold } from '../../../../sql/names.ts'
 
 export interface From extends Pick<Scope, 'sources' | 'columns'> {
   readonly sql: string
@@ -140,8 +141,8 @@ function aliased(sql: string, given: Relation['columns'], fields: Fields, implie
   const [alias, taken] = [String(aliasname), new Set<string>()]
   const names: string[] = []
   const columns = renamed(given, colnames).map(({ name, type }, at) => {
-    names.push(nameSql(taken.has(name.toLowerCase()) ? `${name} ${at}` : name))
-    taken.add(name.toLowerCase())
+    names.push(nameSql(taken.has(fold(name)) ? `${name} ${at}` : name))
+    taken.add(fold(name))
     return { name, type, sql: `${nameSql(alias)}.${names[at]}` }
   })
   const written = `${sql} AS ${nameSql(alias)} (${names.join(', ')})`
