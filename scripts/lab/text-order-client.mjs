@@ -1,5 +1,5 @@
 /** Prints one build's answers for text-order.ts. Each build needs a process for its own DuckDB. */
-import { mkdtemp } from 'node:fs/promises'
+import { mkdtemp, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
 const [checkout, folder] = process.argv.slice(2)
@@ -17,20 +17,21 @@ async function ask(sql) {
 }
 
 try {
+  const questions = JSON.parse(await readFile(join(folder, 'questions.json'), 'utf8'))
   const { rows: columns } = await ask(
     `SELECT table_name AS t, column_name AS c FROM information_schema.columns
-     WHERE data_type = 'VARCHAR' OR column_name = 'v'`,
+     WHERE data_type = 'VARCHAR' AND table_name NOT LIKE 'generated%'`,
   )
+  for (const { t, c } of columns)
+    questions.push(
+      `SELECT count(DISTINCT "${c}") AS shown FROM "${t}"`,
+      `SELECT DISTINCT "${c}" AS shown FROM "${t}" WHERE "${c}" IS NOT NULL ORDER BY "${c}"`,
+    )
   const answers = {}
-  for (const { t, c } of columns) {
-    const shown = t.startsWith('generated') ? 'id' : `DISTINCT "${c}"`
-    for (const sql of [
-      `SELECT count(DISTINCT "${c}") AS shown FROM ${t}`,
-      `SELECT ${shown} AS shown FROM ${t} WHERE "${c}" IS NOT NULL ORDER BY "${c}"`,
-    ]) {
-      const { rows, warns } = await ask(sql)
-      answers[sql] = { values: rows.map((row) => String(row.shown)), warns }
-    }
+  for (const sql of questions) {
+    // An error is not silent either.
+    const { rows, warns } = await ask(sql).catch(() => ({ rows: [], warns: true }))
+    answers[sql] = { values: rows.map((row) => String(row.shown)), warns }
   }
   process.stdout.write(JSON.stringify(answers))
 } finally {

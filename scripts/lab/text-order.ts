@@ -1,31 +1,49 @@
 /**
- * Sorts generated columns and the text of the sample data sets, in this checkout and in releases.
- * A wrong answer that a release warned of must warn, and a right one without a warning must not.
+ * Sorts, filters, groups and joins generated tables and the text of real files, in this checkout and
+ * in releases. A wrong answer that a release warned of must warn. A right one that had no warning
+ * must have none.
  */
 import { execFileSync } from 'node:child_process'
 import { copyFile, mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { asCsv, localColumns, MEASURES, SORTABLE } from '../../test/support/text-columns.ts'
 import { row, workbook } from '../../test/support/workbook.ts'
 import { withOtherBuild } from '../bench/other-build.ts'
 import { readFlags } from '../flags.ts'
 import { inCheckout } from '../menu.ts'
+import { type Question, TABLES } from './text-order-tables.ts'
 
-const USAGE = 'usage: npm run lab -- text-order [--against RELEASE_OR_BUILT_CHECKOUT]...'
+const USAGE =
+  'usage: npm run lab -- text-order [--files FOLDER] [--against RELEASE_OR_BUILT_CHECKOUT]...'
 const RELEASES = ['18325b4b', '314d5bda', '22cec691']
 const SAMPLES = inCheckout('node_modules/vega-datasets/data')
 const SAMPLE_BYTES_MAX = 2_000_000
+
+const FORMATS = ['csv', 'json', 'xlsx'] as const
+const QUESTIONS = new Map<string, Question>(
+  TABLES.flatMap(({ questions }, at) =>
+    FORMATS.flatMap((format) =>
+      questions.map((question) => {
+        const sql = question.sql.replaceAll(/(?<= )#(?= |$)/g, `generated_${at}_${format}`)
+        return [sql, question] as const
+      }),
+    ),
+  ),
+)
 
 /** Each query's first column as text, and whether it warned. */
 type Answers = Record<string, { readonly values: string[]; readonly warns: boolean }>
 
 export async function runLab(args: readonly string[]): Promise<number> {
-  const options = { against: { type: 'string', multiple: true, default: RELEASES } } as const
-  const { against } = readFlags(USAGE, { args: [...args], options }).values
+  const options = {
+    against: { type: 'string', multiple: true, default: RELEASES },
+    files: { type: 'string', default: SAMPLES },
+  } as const
+  const { against, files } = readFlags(USAGE, { args: [...args], options }).values
   const folder = await mkdtemp(join(tmpdir(), 'reedbase-text-order-'))
   try {
-    await writeFiles(join(folder, 'data'))
+    await writeFiles(join(folder, 'data'), files)
+    await writeFile(join(folder, 'questions.json'), JSON.stringify([...QUESTIONS.keys()]))
     const ask = (checkout: string): Answers => {
       const line = [inCheckout('scripts/lab/text-order-client.mjs'), checkout, folder]
       return JSON.parse(
@@ -35,6 +53,8 @@ export async function runLab(args: readonly string[]): Promise<number> {
     const today = ask(inCheckout('.'))
     let faults = 0
     summarize('this checkout', today)
+    for (const [sql, { values, warns }] of Object.entries(today))
+      if (!warns && !isRight(sql, values)) process.stdout.write(`  absent warning: ${sql}\n`)
     for (const release of against) {
       const before = await withOtherBuild(release, (checkout) => Promise.resolve(ask(checkout)))
       summarize(release, before)
@@ -43,7 +63,8 @@ export async function runLab(args: readonly string[]): Promise<number> {
         // Another type keeps a sample's column out of the comparison.
         if (now === undefined) continue
         const isLost = old.warns && !now.warns && !isRight(sql, now.values)
-        const isRefused = !old.warns && now.warns && isRight(sql, old.values)
+        const mayWarn = QUESTIONS.get(sql)?.mayWarn === true
+        const isRefused = !old.warns && now.warns && isRight(sql, old.values) && !mayWarn
         if (!isLost && !isRefused) continue
         faults++
         process.stdout.write(`  ${isLost ? 'lost' : 'needless'} warning: ${sql}\n`)
@@ -65,8 +86,10 @@ function summarize(build: string, answers: Answers): void {
   process.stdout.write(`${build}: ${counts.join(', ')}\n`)
 }
 
-/** Generated columns return their true ranks. JavaScript reads the samples' numbers and dates. */
+/** Generated tables have their true answers. JavaScript reads the samples' numbers and dates. */
 function isRight(sql: string, values: readonly string[]): boolean {
+  const truth = QUESTIONS.get(sql)?.truth
+  if (truth !== undefined) return String(truth) === String(values)
   if (!sql.includes('ORDER BY')) return true
   const keys = values.map((text) =>
     /^\w{3} \d+ \d{4}$/.test(text) ? Date.parse(text) : Number(text.replace(/[,<+]| to .*/g, '')),
@@ -74,23 +97,22 @@ function isRight(sql: string, values: readonly string[]): boolean {
   return keys.some(Number.isNaN) || keys.every((key, at) => key >= (keys[at - 1] ?? key))
 }
 
-async function writeFiles(folder: string): Promise<void> {
+async function writeFiles(folder: string, samples: string): Promise<void> {
   await mkdir(folder)
-  const columns = [...MEASURES, ...SORTABLE, ...['en', 'de', 'ru', 'ja'].flatMap(localColumns)]
-  for (const [at, values] of columns.entries()) {
-    const rows = values.map((v, id) => row(id + 2, [id, v.replace('<', '&lt;')]))
+  for (const [at, { rows }] of TABLES.entries()) {
+    const lines = rows.map(([id, v], line) => row(line + 2, [id, v.replace('<', '&lt;')]))
     const files = {
-      csv: asCsv(values),
-      json: JSON.stringify(values.map((v, id) => ({ id, v }))),
-      xlsx: workbook([{ name: 'a', rows: [row(1, ['id', 'v']), ...rows] }]),
+      csv: `id,v\n${rows.map(([id, v]) => (id === v ? '\n' : `${id},"${v}"\n`)).join('')}`,
+      json: JSON.stringify(rows.map(([id, v]) => ({ id, v }))),
+      xlsx: workbook([{ name: 'a', rows: [row(1, ['id', 'v']), ...lines] }]),
     }
     for (const [ending, content] of Object.entries(files))
       await writeFile(join(folder, `generated_${at}_${ending}.${ending}`), content)
   }
-  for (const name of await readdir(SAMPLES))
+  for (const name of await readdir(samples))
     if (
       /\.(?:[ct]sv|json)$/.test(name) &&
-      (await stat(join(SAMPLES, name))).size < SAMPLE_BYTES_MAX
+      (await stat(join(samples, name))).size < SAMPLE_BYTES_MAX
     )
-      await copyFile(join(SAMPLES, name), join(folder, name.replace(/\.(\w+)$/, '_$1.$1')))
+      await copyFile(join(samples, name), join(folder, name.replace(/\.(\w+)$/, '_$1.$1')))
 }

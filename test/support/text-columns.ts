@@ -175,6 +175,23 @@ export const SORTABLE: readonly string[][] = [
   ['1. Lead', '2. Offer', '3. Won'],
 ].map((values) => values.sort())
 
+/** Each pair is one value in two spellings. */
+export const TWINS: readonly string[][] = [
+  ...['2019-09-08', '09/08/2019', 'Sep 08, 2019', 'September 8, 2019', 'SEP 8, 2019', '8 Sep 2019']
+    .concat('Sep 8 2019', 'Sep 8th, 2019', 'Sep 8, 19', 'Sep. 8, 2019')
+    .map((other) => ['Sep 8, 2019', other]),
+  ...['$1200.50', '$1,200.5', '1,200.50', '1,200.50 USD', '$ 1,200.50'].map((other) => [
+    '$1,200.50',
+    other,
+  ]),
+  ...['60min', '60 minutes', '1 h', '60.0 min', '60 MIN', '60 min '].map((other) => [
+    '60 min',
+    other,
+  ]),
+  ['Q3 2019', '2019-Q3'],
+  ['12.5 %', '12,5 %'],
+]
+
 /** The column `id` has the true order of the column `v`. */
 export function asCsv(values: readonly string[]): string {
   return `id,v\n${values.map((value, id) => `${id},"${value}"\n`).join('')}`

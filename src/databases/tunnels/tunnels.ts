@@ -28,10 +28,12 @@ interface Peer {
 }
 
 function takeIdle({ idle }: Peer): Tunnel | undefined {
-  let tunnel = idle.pop()
-  for (; tunnel?.isReplaced === true; tunnel = idle.pop())
-    tunnel.abort(new Error('another connection has replaced that of the stream'))
-  return tunnel
+  // Tunnels of a new stream come to lie above the old ones.
+  while (idle[0]?.isReplaced === true || idle.at(-1)?.isReplaced === true)
+    (idle[0]?.isReplaced === true ? idle.shift() : idle.pop())?.abort(
+      new Error('another connection has replaced that of the stream'),
+    )
+  return idle.pop()
 }
 
 export class Tunnels {

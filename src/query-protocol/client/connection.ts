@@ -45,6 +45,9 @@ const passedOnAsIs: ReadonlySet<string> = new Set([
   'ERR_NO_NODE',
 ])
 
+/** A replaced stream keeps a connection of a removed key open, so it closes soon after its work. */
+const REPLACED_IDLE_MS = 2_000
+
 export class ClientConnection implements QueryConnection {
   /** Rejects if the target does not answer, or breaks the protocol. */
   readonly opened: Promise<void>
@@ -71,6 +74,7 @@ export class ClientConnection implements QueryConnection {
   #requests = 0
   #requestsSeen = 0
   #idleTimer: Timer | null = null
+  readonly #ended = new AbortController()
   #onHello: ((hello: Hello) => void) | null = null
   #onClosedEarly: ((error: Error) => void) | null = null
   #closed = false
@@ -301,14 +305,19 @@ export class ClientConnection implements QueryConnection {
     const checkIdle = (): void => {
       const isIdle = this.inFlight === 0 && this.#requests === this.#requestsSeen
       this.#requestsSeen = this.#requests
-      if (!isIdle) this.#idleTimer = clock.setTimer(idleMs, checkIdle)
+      if (!isIdle) arm()
       else
         this.close(new MeshError('ERR_NODE_STOPPED', 'the stream was idle')).catch(
           (error: unknown) =>
             this.#deps.log?.debug({ error: String(error) }, 'closing an idle query stream failed'),
         )
     }
-    this.#idleTimer = clock.setTimer(idleMs, checkIdle)
+    const arm = (): void => {
+      this.#idleTimer?.cancel()
+      this.#idleTimer = clock.setTimer(this.isReplaced ? REPLACED_IDLE_MS : idleMs, checkIdle)
+    }
+    arm()
+    this.#stream?.replaced?.addEventListener('abort', arm, { signal: this.#ended.signal })
     for (const query of this.#waiting) this.#sendWaiting(query)
   }
 
@@ -417,6 +426,7 @@ export class ClientConnection implements QueryConnection {
   #shut(error: Error, asIs: boolean): void {
     if (this.#closed) return
     this.#closed = true
+    this.#ended.abort()
     this.#idleTimer?.cancel()
     this.#alarm.cancel()
     this.#opening.abort(error)

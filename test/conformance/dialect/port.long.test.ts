@@ -40,12 +40,24 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
   it('differs in no generated statement without a word', () =>
     withJudge(server, async (judge) => {
       const tally = new Tally()
-      await runGenerated(judge, { seed: 1, count: 600 }, (verdict) => {
+      await runGenerated(judge, { seed: 1, count: 1000 }, (verdict) => {
         tally.add(verdict)
         expect(verdict.outcome, describeVerdict(verdict)).not.toBe('silent')
       })
-      expect(tally.count('equal')).toBeGreaterThan(400)
+      expect(tally.count('equal')).toBeGreaterThan(660)
     }))
+
+  it('finds names beyond ASCII where it keeps DuckDB from a wrong change', () =>
+    withJudge(server, (judge) =>
+      expectEqual(
+        judge,
+        'CREATE TABLE straße (a int, größe interval)',
+        "INSERT INTO straße VALUES (1, '1 month'), (2, NULL), (3, NULL)",
+        "SET reedbase.dialect = 'duckdb'",
+        'INSERT INTO straße (a) SELECT 10 UNION ALL SELECT a + 100 FROM straße',
+        "UPDATE straße SET größe = INTERVAL '30 days' WHERE a = 1",
+      ),
+    ))
 
   it('notices that another kind of client has changed the type of a column', () =>
     withJudge(server, async (judge, node) => {

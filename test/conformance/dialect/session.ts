@@ -39,14 +39,22 @@ function withParameters(sql: string): { text: string; values?: string[] } {
   return { text, values }
 }
 
+/** Lets a query of `pg` send and take the data of COPY. */
+interface CopyQuery {
+  handleCopyInResponse(to: { sendCopyFromChunk(data: Buffer): void; endCopyFrom(): void }): void
+  handleCopyData(message: { chunk: Buffer }): void
+}
+
 export class Session {
+  /** The message with which the server ends the connection. */
+  readonly farewell: Promise<string>
   readonly #client: pg.Client
   #warnings: string[] = []
   #isInTransaction = false
 
   private constructor(client: pg.Client) {
     this.#client = client
-    client.on('error', () => undefined) // The query reports it.
+    this.farewell = new Promise((resolve) => client.on('error', ({ message }) => resolve(message)))
     client.on('notice', ({ severity, message }) => {
       if (severity === 'WARNING') this.#warnings.push(message ?? '')
     })
@@ -66,10 +74,11 @@ export class Session {
     return this.#isInTransaction
   }
 
-  /** Returns the answer to the last statement of `text`. */
+  /** Returns the answer to the last statement of `text`. COPY has its data in the next lines. */
   async ask(text: string): Promise<Answer> {
     this.#warnings = []
     try {
+      if (/^COPY .*STD(?:IN|OUT).*\n/.test(text)) return await this.#copy(text)
       const results = await this.#client.query<Array<string | null>>({
         ...withParameters(text),
         rowMode: 'array',
@@ -85,6 +94,25 @@ export class Session {
       if (!(error instanceof pg.DatabaseError)) throw new Error(text, { cause: error })
       return { code: error.code ?? '', message: error.message }
     }
+  }
+
+  #copy(text: string): Promise<Result> {
+    const [sql = '', ...data] = text.split('\n')
+    const rows: Row[] = []
+    const columns = [{ name: 'line', typeId: pg.types.builtins.TEXT }]
+    const copy: CopyQuery = {
+      handleCopyInResponse: (connection) => {
+        connection.sendCopyFromChunk(Buffer.from(data.join('\n')))
+        connection.endCopyFrom()
+      },
+      handleCopyData: ({ chunk }) => void rows.push([chunk.toString()]),
+    }
+    return new Promise((resolve, reject) => {
+      this.#client
+        .query(Object.assign(new pg.Query(sql), copy))
+        .on('error', reject)
+        .on('end', ({ rowCount }) => resolve({ columns, rows, count: rowCount, warnings: [] }))
+    })
   }
 
   /** Like `ask`, for a statement that must succeed. */

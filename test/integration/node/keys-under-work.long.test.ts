@@ -84,7 +84,7 @@ it.skipIf(postgresBin === null || process.platform !== 'linux')('a rotation', as
   await rdb(`keys:use ${second}`)
   await rdb(`keys:remove ${first}`)
   // Only the connection with the held lock is left, once the old streams have been idle.
-  await Promise.race([working, expect.poll(oldOnes, { timeout: 240_000 }).toHaveLength(1)])
+  await Promise.race([working, expect.poll(oldOnes, { timeout: 90_000 }).toHaveLength(1)])
   const unlocked = await holder!.query('SELECT pg_advisory_unlock(1) AS held')
   expect(unlocked.rows).toEqual([{ held: true }])
   await Promise.race([working, expect.poll(oldOnes, { timeout: 60_000 }).toEqual([])])

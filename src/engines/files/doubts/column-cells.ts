@@ -95,12 +95,12 @@ function cellsOf(
   const shapes = all.filter(({ ends: [text = ''] }) => text.trim() !== '')
   const rowsOf = (some: readonly Shape[]): number => some.reduce((sum, { rows }) => sum + rows, 0)
   const texts = [...new Set([...shapes.flatMap(({ ends }) => ends), ...sample.keys()])]
-  const measures = hasDates === null ? [] : texts.filter((text) => readMeasure(text) !== null)
+  const measures = hasDates === null ? [] : texts.filter(isMeasure)
   const isBare = (text: string): boolean =>
     /^[-+(]?\)?$/.test(withAsciiDigits(text).replace(NUMBER, ''))
   const areBare = rowsOf(shapes.filter(({ ends }) => ends.every(isBare))) * 2 > rowsOf(shapes)
   const isValue = (text: string): boolean =>
-    areBare && hasDates === false ? isBare(text) : readMeasure(text) !== null
+    areBare && hasDates === false ? isBare(text) : isMeasure(text)
   const others = shapes.filter(({ ends }) => !ends.some(isValue))
   const hasCategories = hasDates === false && areCategories(texts)
   const areFew = rowsOf(others) * 2 <= rowsOf(shapes)
@@ -115,6 +115,10 @@ function cellsOf(
       others.flatMap(({ ends, rows }) => ends.filter(isStray).map((text) => [text, rows])),
     ),
   }
+}
+
+function isMeasure(text: string): boolean {
+  return readMeasure(text) !== null && !ERROR_CELL.test(text.trim())
 }
 
 /** Among `0-9` and `10-19`, `None` is one more class. Among many numbers, `>10000` is none. */

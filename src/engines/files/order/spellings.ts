@@ -93,7 +93,7 @@ function twoNames(values: readonly string[]): Pair | null {
   )
   const names = [...new Map(named)]
   for (const [short, text] of names) {
-    const isAbbreviation = short.length <= 6 || isEnglishName(short.slice(2))
+    const isAbbreviation = short.length <= 5 || short.endsWith('.') || isEnglishName(short.slice(2))
     const same = (long: string): boolean =>
       isAbbreviation
         ? long.toLowerCase().startsWith(short.toLowerCase().replace(/\.$/, ''))
@@ -135,7 +135,7 @@ function quantityHabits(cell: string, text: string, measure: Measure): Habit[] {
   const digits = (hasGroup ? number : whole).replace(/\D/g, '').length
   if (others.length > 0 || /[ed]/i.test(number)) return habits
   if (digits > 3 && !(hasGroup && /^\d{4}|^0/.test(whole)))
-    habits.push([`groups of ${digits} ${unit}`, /\D/.exec(hasGroup ? number : whole)?.[0] ?? ''])
+    habits.push([`groups of ${digits} ${unit}`, String(hasGroup || /\D/.test(whole))])
   if (hasGroup) return habits
   if (sign !== undefined) habits.push(['decimal sign', sign])
   for (let place = 0; place < DECIMALS_MAX; place++)

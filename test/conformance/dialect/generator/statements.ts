@@ -59,7 +59,7 @@ export class Statements {
     this.#expressions = new Expressions(chance)
   }
 
-  /** Returns the statements that make and fill the tables anew. */
+  /** Returns the statements that make and fill the tables. */
   setUp(): string[] {
     const columns = COLUMN_NAMES.map((name) => `${name} ${TYPES[COLUMNS[name]].type}`)
     const rows = Array.from({ length: ROWS }, (_, at) =>
@@ -67,15 +67,26 @@ export class Statements {
     )
     return [
       `SET TIME ZONE '${this.#chance.pick(['UTC', 'America/New_York', 'Asia/Kolkata'])}'`,
-      'DROP VIEW IF EXISTS seen',
-      ...['copied', 'u', 't'].map((name) => `DROP TABLE IF EXISTS ${name}`),
-      'DROP TYPE IF EXISTS mood',
       CREATE_ENUM,
       `CREATE TABLE t (id integer PRIMARY KEY, ${columns.join(', ')})`,
       'CREATE TABLE u (id integer PRIMARY KEY, t_id integer REFERENCES t ON DELETE CASCADE, k integer UNIQUE, note text)',
       `INSERT INTO t VALUES (${rows.join('), (')})`,
       "INSERT INTO u VALUES (1, 1, 7, 'a'), (2, 1, 2, NULL), (3, 4, NULL, ''), (4, NULL, -3, 'b')",
     ]
+  }
+
+  cleanUp(): string[] {
+    const tables = ['copied', 'u', 't'].map((name) => `DROP TABLE IF EXISTS ${name}`)
+    return ['DROP VIEW IF EXISTS seen', ...tables, 'DROP TYPE mood']
+  }
+
+  /** Returns a COPY into or out of some columns, with its data. */
+  nextCopy(): string {
+    const chance = this.#chance
+    const [one, two] = chance.pick(['i b', 'b s', 's i', 'b i']).split(' ')
+    return chance.oneIn(2)
+      ? `COPY t (id, ${one}, ${two}) FROM STDIN (FORMAT csv)\n${chance.between(30, 999)},7,8\n`
+      : `COPY t (${one}, ${two}) TO STDOUT (FORMAT csv, HEADER, FORCE_QUOTE (${two}))\n`
   }
 
   next(): string {

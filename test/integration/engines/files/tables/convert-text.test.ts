@@ -40,6 +40,17 @@ describe('convertText', () => {
   const notices = async (): Promise<TableNotice[]> =>
     (await engine.tables()).flatMap((table) => table.notices)
 
+  it('takes brackets for a minus around money, and not around other words', async () => {
+    await folder.put('t.csv', csv('(340 reviews)', '(95 reviews)'))
+    await folder.put('losses.csv', csv('(340 EUR)', '95 EUR'))
+    await serve()
+    expect(await values()).toEqual(['(340 reviews)', '(95 reviews)'])
+    expect(await values('losses')).toEqual(['-340', '95'])
+    expect(await notices()).toContainEqual(
+      expect.objectContaining({ isDoubt: true, message: expect.stringContaining('or a remark') }),
+    )
+  })
+
   it('reads CSV, JSON and workbooks alike, and leaves no doubt', async () => {
     const cells = ['Sep 28, 2019', 'N/A', 'Apr 1, 2020']
     await folder.put('a.csv', csv(...cells))

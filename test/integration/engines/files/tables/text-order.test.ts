@@ -166,7 +166,7 @@ describe('a query', () => {
       "CASE v WHEN '99 min' THEN 1 END",
     ].map((key) => `FROM t ORDER BY ${key}`),
     ...['even', 'spring', 'accepted', 'typed'].map((table) => `SELECT max(v) FROM ${table}`),
-    "SELECT count(*) FROM t WHERE v = '99 min' OR v LIKE '1%' OR v IN ('1')",
+    "SELECT count(*) FROM t WHERE v = '99 min' OR v LIKE '1%' OR v IN ('1 min')",
     'SELECT v, count(v) FROM t GROUP BY v HAVING count(DISTINCT v) > 0 ORDER BY 2',
     'SELECT arg_max(v, id) FROM t',
     "FROM zips WHERE v < '5' ORDER BY v",

@@ -1,0 +1,127 @@
+/** A doubt about text warns each query that it can change, and no other. */
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-options.ts'
+import { foreignSpelling, twoSpellings } from '../../../../../src/engines/files/order/spellings.ts'
+import { suspect } from '../../../../../src/engines/files/order/text-order.ts'
+import { readToEnd } from '../../../../../src/query-protocol/results/encoded-result.ts'
+import { asCsv, localColumns, TWINS } from '../../../../support/text-columns.ts'
+import { DataFolder } from './data-folder.ts'
+
+const { signal } = new AbortController()
+let folder: DataFolder
+let engine: DuckDbEngine
+
+async function warned(sql: string, parameters: string[] = []): Promise<boolean> {
+  const { warnings = [], batches } = await engine.execute({ sql, parameters, signal })
+  await readToEnd(batches)
+  return warnings.length > 0
+}
+
+beforeAll(async () => {
+  folder = await DataFolder.create()
+  const columns = {
+    named: ['Sep 28, 2019', 'Oct 1, 2019'],
+    quarters: ['2019-Q3', '2019-Q4'],
+    mixed: ['2024-01-15', '01/15/2024', '2024-03-01'],
+    prices: ['$2.50', '$1,300.00', '$8.25'],
+    errors: ['1.5', '#DIV/0!', '2'],
+    words: ['$5', 'unknown', '$7', '$8'],
+    classes: ['0-9', '10-19', '20+', 'None'],
+  }
+  for (const [name, cells] of Object.entries(columns)) await folder.put(`${name}.csv`, asCsv(cells))
+  await folder.put('two.csv', 'name,amount\nAnn,1\nBo,2\nCy,3\n\ncity,people\nUlm,126000\n')
+  await folder.put('pairs.csv', 'name,amount\nAnn,1\nBo,#DIV/0!\nCy,3\nDi,unknown\nEd,5\nFy,6\n')
+  await folder.put('nested.json', JSON.stringify(columns.mixed.map((v) => ({ s: { v, n: 'Bo' } }))))
+  engine = await folder.serve({})
+})
+afterAll(async () => {
+  await engine.close()
+  await folder.remove()
+})
+
+const hasDates = (values: string[]) =>
+  suspect(new Map(values.map((value) => [value, 1])))?.hasDates === true
+
+it('finds two spellings of one value', () => {
+  expect(TWINS.filter((pair) => twoSpellings(pair, hasDates(pair)) === null)).toEqual([])
+})
+
+it('takes the dates and quantities of one locale for one spelling', () => {
+  const columns = 'en de fr es pt ru pl fi tr el ja ko zh'.split(' ').flatMap(localColumns)
+  const pairs = columns.flatMap((values) => [
+    twoSpellings(values, hasDates(values)),
+    foreignSpelling(values.slice(1), values.slice(0, 1), hasDates(values)),
+  ])
+  expect(pairs.filter((pair) => pair !== null)).toEqual([])
+})
+
+it.each([
+  ...[
+    "v = '2019-09-28'",
+    "'Sep 28 2019' <> trim(v)",
+    "v = 'Oct 01, 2019'",
+    "v NOT IN ('Oct 1, 2019', 'September 28, 2019')",
+    "v = ANY (['2019-09-28'])",
+    "v LIKE '2019-09%'",
+    "starts_with(v, '2019')",
+    'v IN (SELECT v FROM quarters)',
+  ].map((test) => `FROM named WHERE ${test}`),
+  ...["'$2.5'", "'2.50'", "'$1300.00'"].map((value) => `FROM prices WHERE v = ${value}`),
+  ...['count(DISTINCT v)', 'DISTINCT v', 'mode(v)', 'count(*) OVER (PARTITION BY v)'].map(
+    (item) => `SELECT ${item} FROM mixed`,
+  ),
+  ...['1', 'w', 'ALL'].map((key) => `SELECT v[:7] AS w, count(*) FROM mixed GROUP BY ${key}`),
+  "FROM mixed WHERE v = '2024-01-15'",
+  'FROM mixed a JOIN mixed b USING (v)',
+  'SELECT 1 FROM named a JOIN quarters b ON a.v = b.v',
+  'SELECT v FROM mixed UNION SELECT NULL',
+  'SELECT count(DISTINCT s.v) FROM nested',
+  ...['errors', 'words'].flatMap((table) => [`SELECT count(v) FROM ${table}`, `FROM ${table}`]),
+  'SELECT count(*) FROM two',
+])('warns: %s', async (sql) => expect(await warned(sql)).toBe(true))
+
+it.each([
+  ...[
+    "v = 'Oct 1, 2019'",
+    "v = 'Nov 12, 2020'",
+    "v = ''",
+    "v LIKE '%2019'",
+    "v LIKE 'Sep%'",
+    "right(v, 4) = '2019'",
+    "strptime(v, '%b %d, %Y') = '2019-09-28'",
+  ].map((test) => `FROM named WHERE ${test}`),
+  "FROM prices WHERE v = '$3.00'",
+  ...['named', 'prices', 'classes'].map((table) => `SELECT v, count(v) FROM ${table} GROUP BY v`),
+  'FROM named a JOIN named b USING (v)',
+  'FROM mixed WHERE id = 1',
+  'SELECT v FROM mixed UNION ALL SELECT NULL',
+  'SELECT count(DISTINCT s.n) FROM nested',
+  ...['errors', 'words'].map((table) => `SELECT count(*), max(id) FROM ${table}`),
+  'SELECT count(name) FROM pairs',
+])('does not warn: %s', async (sql) => expect(await warned(sql)).toBe(false))
+
+it('judges a statement by its values, and a table by its new rows', async () => {
+  const sql = 'FROM named WHERE v = ?'
+  expect([await warned(sql, ['Oct 1, 2019']), await warned(sql, ['2019-10-01'])]).toEqual([
+    false,
+    true,
+  ])
+  await folder.put('growing.csv', asCsv(Array.from({ length: 99 }, (_, at) => `$${at}`)))
+  expect(await warned('FROM growing')).toBe(false)
+  await folder.append('growing.csv', '99,#REF!\n')
+  expect(await warned('FROM growing')).toBe(true)
+})
+
+it.each([
+  'SELECT sum(v) FROM prices',
+  'SELECT v * 2 FROM prices',
+  'FROM prices WHERE v > 5',
+  'SELECT v::float8 FROM prices',
+  'SELECT year(v) FROM named',
+  'SELECT v::date FROM named',
+])('names the remedy: %s', async (sql) => {
+  await expect(warned(sql)).rejects.toMatchObject({
+    message: expect.not.stringMatching(/Candidate|explicit/),
+    nextStep: expect.stringContaining('convertText'),
+  })
+})

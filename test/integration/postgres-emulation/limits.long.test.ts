@@ -1,0 +1,77 @@
+/** A limit at the port of a DuckDB database hits only what it names. */
+import { setTimeout as delay } from 'node:timers/promises'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { Session } from '../../conformance/dialect/session.ts'
+import { shopUrlAt } from '../../support/processes/followed-shop.ts'
+import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
+
+const IDLE_MS = 3_000
+let mesh: TestMesh
+let primary: NodeProcess
+let other: NodeProcess
+beforeAll(async () => {
+  mesh = await TestMesh.create()
+  const args = ['--postgres-listen', '127.0.0.1:0', '--cpu-threshold', '100']
+  const idle = ['--transaction-idle', `${IDLE_MS}ms`]
+  primary = await mesh.start('primary', { args: [...args, ...idle], databaseArgs: [] })
+  const seeds = (await primary.ready()).tcpMultiaddrs.slice(0, 1)
+  expect((await primary.rdb(['db:create', 'shop'])).code).toBe(0)
+  other = await mesh.start('other', { args, seeds, databaseArgs: ['--follow', 'shop'] })
+  await other.ready()
+  const read = ['db:query', 'shop', '/*+ rdb: local-only */ SELECT 1']
+  await until('the copy', async () => (await other.rdb(read)).code === 0)
+  await (await at(primary, false)).require('CREATE TABLE t (id int)')
+})
+afterAll(() => mesh.stop())
+
+async function at(node: NodeProcess, isOfTest = true): Promise<Session> {
+  const session = await Session.open(await shopUrlAt(node))
+  if (isOfTest) onTestFinished(() => session.close())
+  return session
+}
+
+it('counts a transaction as idle only while its client does nothing', async () => {
+  const commitAfter = async (node: NodeProcess, sql: string | null) => {
+    const session = await at(node)
+    await session.require('BEGIN; INSERT INTO t VALUES (1)')
+    for (const endMs = Date.now() + 2 * IDLE_MS; Date.now() < endMs; await delay(100))
+      if (sql !== null) await session.require(sql)
+    return (await session.ask('COMMIT')).code
+  }
+  const statements = ['SELECT count(*) FROM pg_class', 'SHOW TimeZone', null]
+  const codes = [primary, other].flatMap((node) => statements.map((sql) => commitAfter(node, sql)))
+  expect(await Promise.all(codes)).toEqual([0, 1].flatMap(() => [undefined, undefined, '40001']))
+})
+
+it('applies statement_timeout to each fetch, and not to the pause between two', async () => {
+  const session = await at(other)
+  await session.require('BEGIN READ ONLY; SET LOCAL statement_timeout = 1500')
+  await session.require('DECLARE c CURSOR FOR SELECT generate_series(1, 3000000)')
+  await session.require('FETCH 1 FROM c')
+  await delay(2_000)
+  expect((await session.require('FETCH 200000 FROM c')).rows).toHaveLength(200_000)
+  const endless =
+    'SELECT count(*) FROM generate_series(1, 1000000) a, generate_series(1, 10000000) b'
+  expect(await session.ask(endless)).toEqual({
+    code: '57014',
+    message: 'canceling statement due to statement timeout',
+  })
+})
+
+it('refuses a list of values that could not be cancelled, and names a way that works', async () => {
+  const session = await at(primary)
+  const ids = String(Array.from({ length: 750_000 }, (_, id) => id))
+  const refusal = await session.ask(`SELECT 1 WHERE 7 IN (${ids})`)
+  expect(refusal).toMatchObject({ code: '54000', message: expect.stringContaining('200000') })
+  const asText = `SELECT 1 WHERE 7 IN (SELECT unnest(string_to_array('${ids}', ','))::bigint)`
+  expect((await session.require(asText)).rows).toEqual([['1']])
+})
+
+it('tells the owner of a temporary table what it has lost', async () => {
+  const session = await at(other)
+  await session.require('CREATE TEMP TABLE mine (id int)')
+  primary.child.kill('SIGKILL')
+  expect(await session.farewell).toBe(
+    'terminating connection because its temporary tables were lost',
+  )
+})
