@@ -44,7 +44,7 @@ const signal = AbortSignal.timeout(300_000)
 const { remotePeer: node } = await peer.dial(multiaddr(seed))
 console.log(`ping: ${await peer.services.ping.ping(node)} ms`)
 
-// Run the query, and ask for the format `columns`. With this credit, a small result takes one frame.
+// Run the query in the format `columns`. With this credit, a small result takes one frame.
 const stream = byteStream(await peer.dialProtocol(node, '/reedbase/query/1.0'))
 await send({ hello: { wireVersion: 1 } })
 await receive()

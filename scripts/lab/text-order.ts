@@ -1,5 +1,5 @@
 /**
- * Sorts, filters, groups and joins generated tables and the text of real files, in this checkout and
+ * Sorts, filters, groups and joins generated tables and real files, in this checkout and
  * in releases. A wrong answer that a release warned of must warn. A right one that had no warning
  * must have none.
  */

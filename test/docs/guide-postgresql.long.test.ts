@@ -17,7 +17,11 @@ import {
 } from '../support/processes/nodes.ts'
 import { expectOnlyWarnings } from '../support/expected-warnings.ts'
 
-expectOnlyWarnings(/^Database users is paused/, /^The clients that log in to users as "app" run as/, /^The server .* does not answer/)
+expectOnlyWarnings(
+  /^Database users is paused/,
+  /^The clients that log in to users as "app" run as/,
+  /^The server .* does not answer/,
+)
 
 const lines = [
   ...(await guideBlocks('docs/guides/postgresql.md')),

@@ -6,7 +6,7 @@ import { recordWarnings } from './processes/warnings.ts'
 const OF_A_BUSY_MACHINE = [
   /^overloaded|^slow query|more slow queries|has not opened yet/,
   /^alert \w+: .*(?:CPU|memory|disk|slow|event loop|round trip|latency)/i,
-  /suspect|does not answer pings|is degraded|is slow/,
+  /suspect|does not answer pings|is degraded|is slow|^Reads take much longer/,
 ]
 
 /** For the guides that kill or stop a node with a primary. */

@@ -68,6 +68,7 @@ function isLimitOfDuckDb(
   { typed, isParsed, warnings = [] }: StatementPlan,
 ): boolean {
   const { C: code = '', M: message = '' } = reportError(error, 0)
+  if (error.details['reason'] === 'text-column') return false
   const missing = MISSING_FUNCTION.exec(message)?.[1]
   if (missing !== undefined) return ROUTINES.has(missing)
   const isDoubted = warnings.some(({ kind }) => kind === 'plain' || kind === 'unusual')

@@ -167,13 +167,15 @@ function describeError(error: unknown): Described {
     return { code: MESH_STATES[code] ?? 'XX000', message, hint: nextStep, detail: `code ${code}` }
   const { kind, position } = details
   const violation = readViolation(message)
-  if (violation !== null) return violation
+  const remedy = details['reason'] === 'text-column' ? nextStep : undefined
+  if (violation !== null) return { ...violation, hint: remedy }
   const [first = '', ...rest] = message.split('\n')
   return {
     code: KINDS[String(kind)]?.find(([pattern]) => pattern.test(message))?.[1] ?? '42000',
     message: first.replace(/^[A-Z][A-Za-z ]* Error: /, ''),
     // The general hint would only repeat that the statement is wrong.
     hint:
+      remedy ||
       rest.join('\n').trim() ||
       (nextStep.startsWith(ERRORS.ERR_SQL.nextStep) ? undefined : nextStep),
     position: typeof position === 'number' ? position : undefined,

@@ -108,7 +108,7 @@ beforeAll(async () => {
     ...{ dataDir: join(folder, 'data'), listen: '127.0.0.1:0', postgres: { listen } },
     databases: { shop: { path, role: 'primary', threads: 1 } },
   })
-  const verifier = await verifierOfPassword('secret')
+  const verifier = verifierOfPassword('secret')
   for (const name of USERS) {
     const access = { verifier, writes: name !== 'reader', databases: 'all' } as const
     const command = { action: 'add', name, access } as const

@@ -22,7 +22,7 @@ import type { QueryRun } from './query-run.ts'
 /** Length of a statement in a log line. */
 const LOGGED_CHARS_MAX = 1_000
 const ABOUT_TEXT =
-  /^Binder Error: .*\bVARCHAR\b|^(?:Conversion|Invalid Input) Error: .*(?:string|field (?:format|value))/
+  /^Binder Error: .*\bVARCHAR\b|^(?:Conversion|Invalid Input) Error: .*(?:string|text|field (?:format|value))/
 const ADVICE =
   /(?: You might need to add| In order to select one| - an explicit cast is|\s+Candidate functions)[^]*/
 
@@ -66,7 +66,10 @@ export class RunFailures {
     const nextStep = await tables.remedyForText(error.message, references, signal).catch(() => null)
     if (nextStep === null) return error
     const message = error.message.replace(ADVICE, '')
-    return new MeshError(error.code, message, { details: error.details, nextStep })
+    return new MeshError(error.code, message, {
+      details: { ...error.details, reason: 'text-column' },
+      nextStep,
+    })
   }
 
   async #explain(

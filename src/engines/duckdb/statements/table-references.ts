@@ -25,6 +25,8 @@ const CATALOG_FUNCTION =
   /^(duckdb_(tables|views|columns|constraints|indexes|dependencies)|pragma_.*)$/
 const CATALOG_TABLE =
   /^(duckdb_(tables|views|columns|constraints|indexes)|sqlite_.*|pg_(class|tables|views|attribute|attrdef|description|index|indexes|constraint|depend))$/
+/** Table functions that return only what their arguments hold. */
+export const PURE_SOURCES = /^(?:generate_series|json_each|json_tree|range|unnest)$/i
 const TABLE_MACRO = /^histogram(_values)?$/i
 const UNNAMED_COLUMNS = /^(STAR|POSITIONAL_REFERENCE|PIVOT|SHOW_REF|TABLE_FUNCTION)$/
 const FILE_ENDING = /^(csv|tsv|json|jsonl|ndjson|parquet|xlsx|gz|zst)$/i
@@ -36,6 +38,7 @@ export class ReferenceReader {
   /** The last parts of references to columns. One that names a table reads its whole row. */
   readonly #lastParts = new Set<string>()
   readonly #aliases: string[] = []
+  readonly #ofValues = new Set<unknown>()
   #readsUnnamed = false
   #readsCatalog = false
   #file: string | null = null
@@ -77,11 +80,16 @@ export class ReferenceReader {
     }
     // DuckDB parses the column in month.abs() as the schema of the function.
     const isChained = type === 'FUNCTION' && !['', 'main'].includes(textOf(node['schema']))
+    // DuckDB parses VALUES as SELECT * FROM (VALUES …).
+    if (isMapping(node['from_table']) && node['from_table']['type'] === 'EXPRESSION_LIST')
+      this.#ofValues.add([node['select_list']].flat()[0])
+    const isPure =
+      isMapping(node['function']) && PURE_SOURCES.test(textOf(node['function']['function_name']))
     this.#readsUnnamed ||=
-      UNNAMED_COLUMNS.test(textOf(type)) ||
+      (UNNAMED_COLUMNS.test(textOf(type)) && !isPure && !this.#ofValues.has(node)) ||
       join === 'NATURAL' ||
       isChained ||
-      (Array.isArray(renamed) && renamed.length > 0)
+      (type === 'BASE_TABLE' && Array.isArray(renamed) && renamed.length > 0)
   }
 
   #handleTable(node: Node): void {

@@ -11,6 +11,7 @@ import { KEYS_SCHEMA } from '../../../sql/table-record.ts'
 import { kindOfWrite } from '../file/schema-changes.ts'
 import { fold } from '../../../sql/names.ts'
 import { nodesOf, readTree, type StatementTree } from './statement-tree.ts'
+import { PURE_SOURCES } from './table-references.ts'
 
 /** Stands for every table, or every column. */
 export const ANY = '*'
@@ -37,8 +38,6 @@ export interface TableUses {
   readonly showsRows: boolean
 }
 
-/** Table functions that return only what their arguments hold. */
-const PURE_SOURCES = /^(?:generate_series|json_each|json_tree|range|unnest)$/i
 const CACHE_ENTRIES_MAX = 1_024
 const PARSED_CHARACTERS_MAX = 1 << 15
 const WRAPPER = 'reedbase statement'

@@ -41,6 +41,8 @@ export interface Survey {
 
 /** The errors of spreadsheets, in any language. */
 export const ERROR_CELL = /^(?:#[\p{Lu}¡¿][\p{Lu}/_0!?]+|Err:\d+)$/u
+/** House numbers and grades are values among numbers. */
+const NAMED_STEP = /^(?:\d+[a-fA-F]|[A-W])$/
 const FIRST_VALUES = 256
 /** A table may grow by this factor before its columns are sampled again. */
 const GROWTH_MAX = 1.1
@@ -106,7 +108,10 @@ function cellsOf(
   const areFew = rowsOf(others) * 2 <= rowsOf(shapes)
   const isStray = (text: string): boolean =>
     ERROR_CELL.test(text.trim()) ||
-    (hasDates !== null && !hasCategories && (areFew || isMissingMark(text)))
+    (hasDates !== null &&
+      !NAMED_STEP.test(text) &&
+      !hasCategories &&
+      (areFew || isMissingMark(text)))
   return {
     hasDates: hasDates === true,
     values: measures,

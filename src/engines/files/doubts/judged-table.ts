@@ -12,6 +12,7 @@ import { type Cells, ERROR_CELL, type Survey, surveyCells } from './column-cells
 import {
   type Ask,
   askOn,
+  causeOf,
   CHARS_MAX,
   type Connected,
   hasOpenReading,
@@ -49,8 +50,8 @@ interface Memory {
 /** Appended rows are judged apart until they make up this share of the table. */
 const APPENDED_SHARE_MAX = 0.01
 /** These words stand for one value, and make no header. */
-const PLACEHOLDER = /^(?:unknown|missing|pending|tb[acd]|n\.? ?[adk]\.?|error|x+|\?+)$/i
-/** A word that fills more rows is a placeholder too. */
+const PLACEHOLDER = /^(?:unknown|missing|pending|tb[acd]|n\.? ?[adk]\.?|error|xx+|\?+)$/i
+/** A word that stands in more different rows is a placeholder too. */
 const HEADERS_MAX = 3
 const STRAYS_ASKED_MAX = 64
 const NONE: Leaves<never> = new Map<string, never>()
@@ -140,8 +141,8 @@ export class JudgedTable {
   }
 
   /**
-   * Returns the words of a row that has no number or date where other rows have them, such as a
-   * line of units or the header of a second table. Empty if there is none.
+   * Returns the words of a row that has them where others have numbers or dates, as a line of
+   * units or the header of a second table does. Empty if there is none.
    */
   async strayRow(): Promise<readonly string[]> {
     const memory = this.#memory
@@ -155,36 +156,68 @@ export class JudgedTable {
   }
 
   async #findStrayRow(): Promise<readonly string[]> {
-    const { dataRows } = this.#memory
-    const first = (cells: readonly string[], tests: readonly string[]): Promise<string[][]> =>
-      this.#connected((connection) =>
-        askOn(connection)(
-          `SELECT ${cells.join(', ')} FROM main.${sqlIdentifier(this.name)}
-           WHERE ${dataRows === 0 ? 'true' : `rowid >= ${dataRows}`} AND ${tests.join(' AND ')} LIMIT 1`,
-        ),
-      )
+    const units = this.#memory.dataRows === 0 ? await this.#findUnits() : []
+    return units.length > 0 ? units : await this.#findHeader()
+  }
+
+  get #plainTexts(): TableColumn[] {
+    return this.texts.filter(({ type }) => type === 'VARCHAR')
+  }
+
+  /** A line of units comes first, and may have numbers, too. */
+  async #findUnits(): Promise<string[]> {
+    const columns = this.#plainTexts.filter(({ name }) => causeOf(name, this.record) !== undefined)
+    if (columns.length === 0) return []
+    const first = await this.#firstRow(
+      columns.map(({ name }) => sqlIdentifier(name)),
+      [],
+    )
+    const units: string[] = []
+    for (const [at, column] of columns.entries()) {
+      const text = first[at] ?? ''
+      const rows = (await this.cells(column)).get(column.name)?.strays.get(text)
+      if (rows === 1 && (isTitle(text) || /^10+ ?\p{L}/u.test(text))) units.push(text)
+    }
+    return units
+  }
+
+  /** A header has no number or date at all. */
+  async #findHeader(): Promise<readonly string[]> {
     const tests = this.record.columns
       .filter(({ type }) => type !== 'VARCHAR')
       .map(({ name }) => `${sqlIdentifier(name)} IS NULL`)
-    if (tests.length > 0 && (await first(['1'], tests)).length === 0) return []
+    if (tests.length > 0 && (await this.#firstRow(['1'], tests)).length === 0) return []
     const words: string[] = []
-    for (const column of this.texts.filter(({ type }) => type === 'VARCHAR')) {
+    for (const column of this.#plainTexts) {
       const cells = (await this.cells(column)).get(column.name) ?? null
       if (cells === null || cells.values.length === 0) continue
       const cell = sqlIdentifier(column.name)
       const among = (texts: readonly string[]): string =>
         `list_contains([${texts.slice(0, STRAYS_ASKED_MAX).map(sqlString).join(', ')}]::VARCHAR[], ${cell})`
-      const titles = [...cells.strays].filter(
-        ([text, rows]) => rows <= HEADERS_MAX && isTitle(text),
-      )
-      const marks = [...cells.strays.keys()].filter(isMissingMark)
-      const isTitleHere = among(titles.map(([text]) => text))
-      tests.push(`(nullif(trim(${cell}), '') IS NULL OR ${isTitleHere} OR ${among(marks)})`)
-      if (titles.length > 0) words.push(`CASE WHEN ${isTitleHere} THEN ${cell} ELSE '' END`)
+      const strays = [...cells.strays.keys()]
+      const titles = strays.filter(isTitle)
+      const marks = strays.filter(isMissingMark)
+      tests.push(`(nullif(trim(${cell}), '') IS NULL OR ${among([...titles, ...marks])})`)
+      if (titles.length > 0) words.push(`CASE WHEN ${among(titles)} THEN ${cell} ELSE '' END`)
     }
     if (words.length === 0) return []
-    const [row = []] = await first(words, [...tests, `concat(${words.join(', ')}) <> ''`])
+    const cells = this.record.columns.map(({ name }) => sqlIdentifier(name))
+    const rest = `GROUP BY ALL HAVING count(DISTINCT hash(${cells.join(', ')})) <= ${HEADERS_MAX}`
+    const row = await this.#firstRow(words, [...tests, `concat(${words.join(', ')}) <> ''`], rest)
     return row.filter((word) => word !== '')
+  }
+
+  /** Looks only at the rows that are not yet known to be data. Empty if none passes the tests. */
+  async #firstRow(
+    cells: readonly string[],
+    tests: readonly string[],
+    rest = '',
+  ): Promise<string[]> {
+    const { dataRows } = this.#memory
+    const where = [dataRows === 0 ? 'true' : `rowid >= ${dataRows}`, ...tests].join(' AND ')
+    const sql = `SELECT ${cells.join(', ')} FROM main.${sqlIdentifier(this.name)} WHERE ${where} ${rest} LIMIT 1`
+    const [row = []] = await this.#connected((connection) => askOn(connection)(sql))
+    return row
   }
 }
 

@@ -1,12 +1,15 @@
 /** The columns that are in reach at one place of a query, and where their text comes from. */
 
-/** A column of a table, and the fields that the query takes from it. */
+/** A column of a table, and the fields that the query takes from it. Or a value of the query. */
 export interface Origin {
   readonly table: string
   readonly column: string
   readonly fields: readonly string[]
-  /** A function such as `substr` has changed the spelling. */
-  readonly isChanged?: true
+  readonly literal?: string
+  /** The name or number of a parameter. */
+  readonly parameter?: string
+  /** A function has taken the start of the text or a part of it, or has changed it otherwise. */
+  readonly change?: 'start' | 'part' | 'other'
 }
 
 export interface Column {

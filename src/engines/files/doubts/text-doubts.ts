@@ -1,16 +1,18 @@
 /** Finds the doubts about text that concern one query, or one table as a whole. */
 import { LruMap } from '../../../base/core/lru-map.ts'
+import { isMapping } from '../../../base/json-fields.ts'
 import type { StatementClassifier } from '../../duckdb/statements/classifier.ts'
 import type { NamedRequest } from '../../duckdb/statements/open-statement.ts'
 import type { TableColumn, TableNotice } from '../../file-tables.ts'
 import { QUOTED_NUMBERS } from '../json/json-columns.ts'
-import { fitsPattern, foreignSpelling, type Pair } from '../order/spellings.ts'
+import type { Pair } from '../order/spellings.ts'
 import { misplacedBeside, type Suspicion } from '../order/text-order.ts'
 import { fold } from '../../../sql/names.ts'
 import type { Cells } from './column-cells.ts'
 import { hasOpenReading } from './column-texts.ts'
 import { readsColumn } from './doubt-reach.ts'
 import type { JudgedTable, Leaves } from './judged-table.ts'
+import { exampleOfType, otherSpelling } from './other-spellings.ts'
 import type { Origin } from './query-scope.ts'
 import {
   misplaced,
@@ -39,6 +41,12 @@ interface Compared {
   readonly columns: ReadonlyArray<readonly TableColumn[]>
   /** The texts that are tested for equality. Null if anything is ordered or grouped. */
   readonly origins: readonly Origin[] | null
+}
+
+interface Sources {
+  readonly tables: readonly JudgedTable[]
+  readonly read: ReadonlyArray<Found<Cells>>
+  readonly textsOf: (origin: Origin) => string[]
 }
 
 const STATEMENTS_MAX = 256
@@ -72,14 +80,13 @@ export class TextDoubts {
     }
     const read = await cellsRead(tables, request.inspection.references?.columns, false)
     for (const use of await this.#uses(request, tables, read)) {
-      const given = [
-        ...use.literals,
-        ...use.parameters.flatMap((name) => textsOf(request.parameters, name)),
-      ]
+      const textsOf = (origin: Origin): string[] => givenTexts(origin, request.parameters)
       if (use.how === 'order')
-        for (const [place, pair] of await misplacedIn(use, tables, given))
+        for (const [place, pair] of await misplacedIn(use, tables, textsOf))
           say(place, misplaced(pair))
-      else for (const [place, pair] of misspeltIn(use, read, given)) say(place, misspelt(pair))
+      else
+        for (const [place, pair] of misspeltIn(use, { tables, read, textsOf }))
+          say(place, misspelt(pair))
     }
     for (const place of read) if (place.finding.strays.size > 0) say(place, stray(place.finding))
     return notices
@@ -97,8 +104,13 @@ export class TextDoubts {
     let known = this.#outlines.get(outline)
     if (known?.columns.every((some, at) => some === columns[at]) !== true) {
       const uses = await this.#usesOf(outline, names)
-      const onlyMatches = uses.every(({ how }) => how === 'match' || how === 'pattern')
-      known = { columns, origins: onlyMatches ? uses.flatMap(({ origins }) => origins) : null }
+      const onlyMatches = uses.every(({ how }) => how !== 'order' && how !== 'group')
+      known = {
+        columns,
+        origins: onlyMatches
+          ? uses.flatMap(({ origins }) => origins.filter(({ table }) => table !== ''))
+          : null,
+      }
       if (outline.length <= CACHED_CHARS_MAX) this.#outlines.set(outline, known)
     }
     const isHarmless = known.origins?.every((origin) => reached(read, origin).length === 0)
@@ -189,8 +201,9 @@ async function cellsRead(
 async function misplacedIn(
   { origins }: TextUse,
   tables: readonly JudgedTable[],
-  bounds: readonly string[],
+  textsOf: (origin: Origin) => string[],
 ): Promise<Array<readonly [Found<unknown>, Pair]>> {
+  const bounds = origins.flatMap((origin) => (origin.change === undefined ? textsOf(origin) : []))
   const found: Array<Found<Suspicion>> = []
   for (const origin of origins) {
     const table = tables.find(({ name }) => name === origin.table)
@@ -208,26 +221,30 @@ async function misplacedIn(
 
 function misspeltIn(
   { how, origins }: TextUse,
-  read: ReadonlyArray<Found<Cells>>,
-  given: readonly string[],
+  { tables, read, textsOf }: Sources,
 ): Array<readonly [Found<unknown>, Pair]> {
-  const whole = origins.flatMap((origin) => (origin.isChanged ? [] : reached(read, origin)))
-  const foreignTo = (place: Found<Cells>): Pair | null => {
-    const { values, hasDates } = place.finding
-    if (!whole.includes(place) || values.length === 0) return null
-    if (how === 'pattern') {
-      const misfit = given.find((pattern) => hasDates && !fitsPattern(values, pattern))
-      return misfit === undefined ? null : [values[0] ?? '', misfit]
-    }
-    const others = whole.flatMap((other) => (other === place ? [] : other.finding.values))
-    return foreignSpelling(values, [...given, ...others], hasDates)
-  }
-  return origins
-    .flatMap((origin) => reached(read, origin))
-    .flatMap((place) => {
-      const pair = place.finding.mixed ?? foreignTo(place)
-      return pair === null ? [] : [[place, pair] as const]
+  const judged = origins.flatMap((origin) =>
+    reached(read, origin).map((place) => ({ origin, place })),
+  )
+  if (judged.length === 0) return []
+  const typeOf = ({ table, column }: Origin): string =>
+    tables.find(({ name }) => name === table)?.record.columns.find(({ name }) => name === column)
+      ?.type ?? ''
+  const kept = origins.filter(({ change }) => change === undefined)
+  const values = kept.flatMap((origin) => [...textsOf(origin), ...exampleOfType(typeOf(origin))])
+  const pieces = origins.flatMap((origin) => (origin.change === undefined ? [] : textsOf(origin)))
+  return judged.flatMap(({ origin, place }) => {
+    const columns = judged.flatMap((other) =>
+      other.place === place || other.origin.change !== undefined || origin.change !== undefined
+        ? []
+        : other.place.finding.values,
+    )
+    const pair = otherSpelling(how, origin, place.finding, {
+      whole: [...values, ...columns],
+      pieces,
     })
+    return pair === null ? [] : [[place, pair] as const]
+  })
 }
 
 function reached<Place extends Found<unknown>>(places: readonly Place[], origin: Origin): Place[] {
@@ -251,9 +268,20 @@ function fieldsOf(label: string, { column }: Origin): string[] {
   return fold(label.slice(column.length)).split(/[.[\]]/)
 }
 
-/** A parameter may be a list, as in `= ANY($1)`. */
-function textsOf(parameters: NamedRequest['parameters'], name: string): string[] {
-  const key = Array.isArray(parameters) ? String(Number(name) - 1) : name
-  const value: unknown = Reflect.get(parameters, key)
-  return [value].flat().filter((item) => typeof item === 'string')
+function givenTexts(
+  { literal, parameter }: Origin,
+  parameters: NamedRequest['parameters'],
+): string[] {
+  if (parameter === undefined) return textsIn(literal)
+  const key = Array.isArray(parameters) ? String(Number(parameter) - 1) : parameter
+  return textsIn(Reflect.get(parameters, key))
+}
+
+/** A value may be a list, as in `= ANY($1)`, and a list may be written as a text. */
+function textsIn(value: unknown): string[] {
+  if (Array.isArray(value)) return value.flatMap(textsIn)
+  if (typeof value !== 'string') return isMapping(value) ? textsIn(value['value']) : []
+  if (!/^[[{].*[\]}]$/s.test(value)) return [value]
+  const items = value.slice(1, -1).matchAll(/"([^"]*)"|'([^']*)'|[^,\s][^,]*/g)
+  return Array.from(items, ([plain, double, single]) => double ?? single ?? plain)
 }

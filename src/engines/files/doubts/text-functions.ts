@@ -21,8 +21,10 @@ export const DROPS_TEXT = oneOf(
 /** Functions that return one of their texts, or a list of them, as it is. */
 export const KEEPS_TEXT = oneOf(
   '[lr]?trim|unnest|nullif|if|ifnull|any_value|arbitrary|first|last|.*_value|lag|lead|min|max|mode',
-  'list|array_agg|.*_extract.*',
+  'list|array_agg|array_value|.*_extract.*',
 )
+/** Functions that return a part of their text, or the same in another case. */
+export const TAKES_PART = oneOf('left|right|substr.*|array_slice|split_part|lower|upper|[lu]case')
 /** Functions that test their arguments for equality. */
 export const MATCHES = oneOf('nullif|(?:list|array)_(?:contains|has.*|position|indexof)|=|<>')
 /** Functions that bring equal values of their argument together. */
@@ -37,6 +39,8 @@ export const SEARCHES: ReadonlyMap<string, string> = new Map([
   ...['starts_with', 'prefix', '^@'].map((name) => [name, '#%'] as const),
   ...['ends_with', 'suffix'].map((name) => [name, '%#'] as const),
   ['contains', '%#%'],
+  ['regexp_matches', '%#%'],
+  ['regexp_full_match', '#'],
 ])
 /** Types that keep text, or may have it inside. */
 export const TEXT_TYPE = /^(?:.*char.*|text|string|json|variant|blob|bytea)$/

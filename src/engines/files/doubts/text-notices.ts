@@ -1,6 +1,7 @@
 /** Words the doubts about dates and quantities that are kept as text. */
 import type { TableNotice } from '../../file-tables.ts'
 import type { TableRecord } from '../cache/table-record.ts'
+import { ColumnConversion } from '../conversion/column-conversion.ts'
 import type { Pair } from '../order/spellings.ts'
 import type { Cells } from './column-cells.ts'
 import { causeOf } from './column-texts.ts'
@@ -54,11 +55,16 @@ export function strayRowNotice(words: readonly string[]): TableNotice {
 
 /** The next step after a query has failed, because it took the column for numbers or dates. */
 export function textRemedy(place: TextPlace, cells: Cells): string {
-  const strays = [...cells.strays.keys()]
+  const conversion = new ColumnConversion(place.record.settings)
+  for (const text of [...cells.values, ...cells.strays.keys()]) conversion.narrow(text)
   const example = `${holds(place)}, but is text, such as ${quoted(cells.values.slice(0, 1))}.`
-  return strays.length === 0
+  const isConverting = place.record.settings.convertText === true
+  const obstacle =
+    conversion.refusal ??
+    (isConverting ? (causeOf(place.label, place.record)?.message ?? '') : null)
+  return obstacle === null
     ? `${example} ${setting(place)}.`
-    : `${example} Correct cells such as ${quoted(strays)}. If it stays text: ${setting(place)}.`
+    : `${example} convertText cannot read it: ${obstacle.replace(/\.$/, '') || 'it is nested'}. Correct the cells, or take them apart in the query with regexp_extract or strptime.`
 }
 
 function holds({ label, hasDates }: TextPlace): string {

@@ -27,16 +27,14 @@ import {
   ORDERS,
   ORDERS_BY_SECOND,
   SEARCHES,
+  TAKES_PART,
   TEXT_TYPE,
 } from './text-functions.ts'
 
 /** The texts that one place of a query compares with each other. */
 export interface TextUse {
-  readonly how: 'order' | 'match' | 'pattern' | 'group'
+  readonly how: 'order' | 'match' | 'pattern' | 'group' | 'cast'
   readonly origins: readonly Origin[]
-  readonly literals: readonly string[]
-  /** The names or numbers of parameters. */
-  readonly parameters: readonly string[]
 }
 
 type Node = Readonly<Record<string, unknown>>
@@ -44,6 +42,11 @@ type Node = Readonly<Record<string, unknown>>
 const BY_SIZE = /LESSTHAN|GREATERTHAN|BETWEEN/i
 const BY_EQUALITY = /^COMPARE_(?:(?:NOT_?)?(?:EQUAL|IN|DISTINCT_FROM))$/i
 const TRUTH = /^(?:COMPARE_|CONJUNCTION_|OPERATOR_(?:IS_|NOT)|GROUPING)/i
+
+const EXAMPLE_PARTS: Readonly<Record<string, string>> = {
+  ...{ '%Y': '2019', '%y': '19', '%m': '09', '%-m': '9', '%d': '08', '%-d': '8' },
+  ...{ '%b': 'Sep', '%B': 'September', '%H': '13', '%M': '05', '%S': '07' },
+}
 
 const nodeOf = (value: unknown): Node => (isMapping(value) ? value : {})
 const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
@@ -80,16 +83,8 @@ class Tracer {
     return blurred([...this.#tables.values()].flat())
   }
 
-  #use(how: TextUse['how'], origins: readonly Origin[], operands: readonly unknown[] = []): void {
-    const nodes = constantsOf(operands)
-    this.uses.push({
-      how,
-      origins,
-      literals: nodes.flatMap((node) => literalOf(node, 'STRING') ?? []),
-      parameters: nodes
-        .map(({ identifier }) => identifier)
-        .filter((name) => typeof name === 'string'),
-    })
+  #use(how: TextUse['how'], origins: readonly Origin[]): void {
+    this.uses.push({ how, origins })
   }
 
   #useEach(how: TextUse['how'], columns: readonly Column[]): void {
@@ -199,6 +194,13 @@ class Tracer {
       }
       case 'SUBQUERY':
         return this.query(nodeOf(nodeOf(node['subquery'])['node']), scope)
+      case 'EXPRESSION_LIST': {
+        const rows = listOf(node['values']).map(listOf)
+        return (rows[0] ?? []).map((_, at) => ({
+          name: `col${at}`,
+          origins: rows.flatMap((row) => this.#value(row[at], scope)),
+        }))
+      }
       case 'JOIN':
         return this.#join(node, scope)
       case 'SHOW_REF':
@@ -290,6 +292,10 @@ class Tracer {
     switch (node['class']) {
       case 'COLUMN_REF':
         return resolve(namesOf(node['column_names']), scope)
+      case 'CONSTANT':
+        return given('literal', literalOf(node, 'STRING'))
+      case 'PARAMETER':
+        return given('parameter', String(node['identifier']))
       case 'POSITIONAL_REFERENCE':
         return originsAt(scope.levels[0] ?? [], Number(node['index']) - 1)
       case 'STAR':
@@ -299,25 +305,26 @@ class Tracer {
         return this.#call(node, scope)
       case 'CAST': {
         const origins = this.#value(node['child'], scope)
-        return has(node['type_expr'], (type) => TEXT_TYPE.test(nameOf(type['type_name'])))
-          ? origins
-          : []
+        if (has(node['type_expr'], (type) => TEXT_TYPE.test(nameOf(type['type_name']))))
+          return origins
+        // TRY_CAST turns each cell that it cannot read into null.
+        if (node['try_cast'] === true) this.#use('cast', origins)
+        return origins.filter(({ table }) => table === '')
       }
       case 'SUBQUERY': {
         const query = nodeOf(nodeOf(node['subquery'])['node'])
         const origins = originsOf(this.query(query, scope))
         const compared = [...this.#value(node['child'], scope), ...origins]
         const type = nameOf(node['comparison_type'])
-        const given = [node['child'], query['select_list'], nodeOf(query['from_table'])['values']]
         if (BY_SIZE.test(type)) this.#use('order', compared)
-        else if (BY_EQUALITY.test(type)) this.#use('match', compared, given)
+        else if (BY_EQUALITY.test(type)) this.#use('match', compared)
         return node['subquery_type'] === 'SCALAR' ? origins : []
       }
       default: {
         const type = nameOf(node['type'])
         const origins = this.#value(Object.values(node), scope)
-        if (BY_SIZE.test(type)) this.#use('order', origins, Object.values(node))
-        else if (BY_EQUALITY.test(type)) this.#use('match', origins, Object.values(node))
+        if (BY_SIZE.test(type)) this.#use('order', origins)
+        else if (BY_EQUALITY.test(type)) this.#use('match', origins)
         const field = type.endsWith('_extract')
           ? literalOf(nodeOf(listOf(node['children'])[1]), 'STRING')
           : undefined
@@ -328,7 +335,7 @@ class Tracer {
 
   #call(node: Node, scope: Scope): readonly Origin[] {
     const {
-      arguments: given,
+      arguments: named,
       order_bys: inner,
       orders,
       arg_orders: ofArguments,
@@ -344,7 +351,7 @@ class Tracer {
     const path = listOf(nodeOf(node['qualified_name'])['path']).slice(0, -1).map(nameOf)
     const isMethod = path.length > 0 && !/^(?:main|system|pg_catalog)$/.test(path[0] ?? '')
     const values: Array<readonly Origin[]> = isMethod ? [resolve(path, scope)] : []
-    const operands = nodesOf(given).map(({ expression }) => nodeOf(expression))
+    const operands = nodesOf(named).map(({ expression }) => nodeOf(expression))
     for (const operand of operands) {
       if (
         operand['syntax_type'] !== 'LAMBDA_KEYWORD' &&
@@ -368,40 +375,58 @@ class Tracer {
     if (CALLS_AGGREGATE.test(name)) {
       const aggregate = nameOf(literalOf(nodeOf(operands.at(-1)), 'STRING') ?? 'max')
       this.#use('order', ORDERS.test(aggregate) ? origins : [])
-    } else if (ORDERS.test(name)) this.#use('order', origins, operands)
-    else if (MATCHES.test(name)) this.#use('match', origins, operands)
+    } else if (ORDERS.test(name)) this.#use('order', origins)
+    else if (MATCHES.test(name)) this.#use('match', origins)
     if (node['distinct'] === true || GROUPS.test(name))
       for (const value of values) this.#use('group', value)
+    const [text = [], second = []] = values
     const form = SEARCHES.get(name)
     if (form !== undefined)
-      this.#search(form, values[0] ?? [], nodeOf(operands.at(isMethod ? 0 : 1)))
+      this.#use('pattern', [...text, ...second.flatMap((one) => asPattern(one, form, name))])
+    if (name === 'strftime')
+      return second.flatMap(({ literal }) => given('literal', exampleOf(literal)))
+    const texts = operands.map((operand) => literalOf(operand, 'STRING'))
+    if (/^(?:\|\||concat)$/.test(name) && !texts.includes(undefined))
+      return given('literal', texts.join(''))
     if (DROPS_TEXT.test(name) || name === 'error') return []
-    return KEEPS_TEXT.test(name)
-      ? origins
-      : origins.map((origin) => (origin.isChanged ? origin : { ...origin, isChanged: true }))
-  }
-
-  #search(form: string, origins: readonly Origin[], wanted: Node): void {
-    const text = literalOf(wanted, 'STRING')
-    if (text === undefined) this.#use('pattern', origins, form === '#' ? [wanted] : [])
-    else
-      this.uses.push({
-        how: 'pattern',
-        origins,
-        literals: [form.split('#').join(text)],
-        parameters: [],
-      })
+    if (KEEPS_TEXT.test(name)) return /trim|extract/.test(name) ? text : origins
+    if (!TAKES_PART.test(name)) return changed(origins, 'other')
+    const isFromStart = literalOf(nodeOf(operands[isMethod ? 0 : 1]), 'INTEGER') === '1'
+    return changed(
+      text,
+      name === 'left' || (/^substr/.test(name) && isFromStart) ? 'start' : 'part',
+    )
   }
 }
 
-/** Returns the operands without their casts, and the items of lists among them. */
-function constantsOf(operand: unknown): Node[] {
-  if (!isMapping(operand)) return listOf(operand).flatMap(constantsOf)
-  if (operand['class'] === 'CAST' || operand['class'] === 'COLLATE')
-    return constantsOf(operand['child'])
-  if (operand['type'] === 'ARRAY_CONSTRUCTOR') return constantsOf(operand['children'])
-  if (!/^(?:list_value|unnest)$/.test(nameOf(operand['function_name']))) return [operand]
-  return nodesOf(operand['arguments']).flatMap(({ expression }) => constantsOf(expression))
+function given(kind: 'literal' | 'parameter', text: string | undefined): Origin[] {
+  return text === undefined ? [] : [{ table: '', column: '', fields: [], [kind]: text }]
+}
+
+/** Keeps an origin that is changed already, so that nested calls do not multiply them. */
+function changed(origins: readonly Origin[], change: NonNullable<Origin['change']>): Origin[] {
+  return origins.map((origin) =>
+    origin.change === change || origin.change === 'other'
+      ? origin
+      : { ...origin, change: origin.change === undefined || change === 'other' ? change : 'part' },
+  )
+}
+
+/** Writes what a function looks for as a pattern of LIKE. A true regular expression has none. */
+function asPattern(origin: Origin, form: string, name: string): Origin[] {
+  const { literal } = origin
+  if (form === '#' && !name.startsWith('regexp')) return [origin]
+  if (literal === undefined) return changed([origin], 'other')
+  const pattern = form.split('#').join(literal.replace(/^\(\?\w+\)/, ''))
+  if (!name.startsWith('regexp')) return [{ ...origin, literal: pattern }]
+  const plain = pattern.replace(/^%?\^|\$%?$/g, '').replaceAll('.*', '%')
+  return /[\\[(|*+?{.]/.test(plain) ? [] : [{ ...origin, literal: plain }]
+}
+
+/** Writes a date as `strftime` would, or nothing if the format has rarer parts. */
+function exampleOf(format: string | undefined): string | undefined {
+  const text = format?.replaceAll(/%-?\w/g, (part) => EXAMPLE_PARTS[part] ?? '%')
+  return text?.includes('%') === true ? undefined : text
 }
 
 function literalOf({ literal }: Node, kind: 'STRING' | 'INTEGER'): string | undefined {

@@ -41,16 +41,28 @@ export function foreignSpelling(
   return measures.length === 0 ? null : twoSpellings([...values, ...measures], hasDates)
 }
 
-/** Whether a pattern of LIKE could match a date that is written like one of these. */
-export function fitsPattern(dates: readonly string[], pattern: string): boolean {
+/** Whether a pattern of LIKE could match a value that is written like one of these. */
+export function fitsPattern(
+  values: readonly string[],
+  pattern: string,
+  hasDates: boolean,
+): boolean {
+  const lacks = (test: RegExp): boolean => test.test(pattern) && !values.some((v) => test.test(v))
+  const all = values.join(' ').toLowerCase()
+  const isLongerName = (word: string): boolean =>
+    !all.includes(word) && all.includes(word.slice(0, 3))
+  if (pattern.toLowerCase().match(WORD)?.some(isLongerName) === true) return false
   if (!/\d/.test(pattern)) return true
-  const mask = (text: string): string => dateForm(text).replace(/[nY]/g, 'n')
   const pieces = pattern.split(/[%_]+/)
-  const [first = '', last = ''] = [pieces[0], pieces.at(-1)].map((piece = '') => mask(piece))
-  const hasYear = (text = ''): boolean => /^\d{3}/.test(text)
-  return dates.some((date) => {
-    const form = mask(date)
-    const startsAlike = first === '' || hasYear(pieces[0]) === hasYear(date)
+  // One side pads a day or a month with a zero, and the other never does.
+  const hasSingleDigits = values.some((text) => /(?<![\d:.])\d(?![\d:])/.test(text))
+  if (hasDates && hasSingleDigits && lacks(/[-/., ]0|^0/)) return false
+  const mask = (text = ''): string => dateForm(text).replaceAll('Y', 'n')
+  const hasYear = (text = ''): boolean => hasDates && /^\d{3}/.test(text)
+  const [first, last] = [mask(pieces[0]), mask(pieces.at(-1))]
+  return values.some((value) => {
+    const form = mask(value)
+    const startsAlike = first === '' || !hasYear(pieces[0]) || hasYear(value)
     const hasPieces = pieces.every((piece) => form.includes(mask(piece)))
     return startsAlike && hasPieces && form.startsWith(first) && form.endsWith(last)
   })
@@ -77,7 +89,7 @@ function stemOf(word: string): string {
   return word.replace(/(?<=..)s$/, '').slice(0, 3)
 }
 
-/** A form that only goes on, as with a time after the date, is more exact, and no other spelling. */
+/** A form that only goes on, as with a time after the date, is just more exact. */
 function twoDateForms(values: readonly string[]): Pair | null {
   const forms = [...new Map(values.map((text) => [dateForm(text), text]))]
   forms.sort(([a], [b]) => b.length - a.length)

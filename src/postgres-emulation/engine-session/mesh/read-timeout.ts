@@ -1,5 +1,5 @@
 /**
- * The `statement_timeout` of a read. As in PostgreSQL, it starts anew with each fetch from a cursor.
+ * The `statement_timeout` of a read. As in PostgreSQL, it starts anew with each fetch of rows.
  * A request's own deadline would also count the pauses of the client.
  */
 import { anySignal } from '../../../base/any-signal.ts'

@@ -1,4 +1,4 @@
-/** Each value that the help names for an option works by itself, whatever the other defaults are. */
+/** Each example value of the help works by itself: no default refuses it. */
 import { expect, it } from 'vitest'
 import { followGiven } from '../../../../src/base/options/core/following-defaults.ts'
 import { parseMembershipOptions } from '../../../../src/mesh/membership/core/options.ts'

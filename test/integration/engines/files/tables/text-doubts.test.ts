@@ -21,6 +21,8 @@ beforeAll(async () => {
   folder = await DataFolder.create()
   const columns = {
     named: ['Sep 28, 2019', 'Oct 1, 2019'],
+    days: ['2019-09-28'],
+    houses: ['7', '12a', '95', '100'],
     quarters: ['2019-Q3', '2019-Q4'],
     mixed: ['2024-01-15', '01/15/2024', '2024-03-01'],
     prices: ['$2.50', '$1,300.00', '$8.25'],
@@ -30,6 +32,8 @@ beforeAll(async () => {
   }
   for (const [name, cells] of Object.entries(columns)) await folder.put(`${name}.csv`, asCsv(cells))
   await folder.put('two.csv', 'name,amount\nAnn,1\nBo,2\nCy,3\n\ncity,people\nUlm,126000\n')
+  await folder.put('several.csv', `name,n\n${'Ann,1\nBo,2\nCy,3\ncity,people\n'.repeat(5)}`)
+  await folder.put('units.csv', 'name,x,y\nunit,m,1000\nAnn,1,2\nBo,3,4\nCy,5,6\n')
   await folder.put('pairs.csv', 'name,amount\nAnn,1\nBo,#DIV/0!\nCy,3\nDi,unknown\nEd,5\nFy,6\n')
   await folder.put('nested.json', JSON.stringify(columns.mixed.map((v) => ({ s: { v, n: 'Bo' } }))))
   engine = await folder.serve({})
@@ -65,6 +69,18 @@ it.each([
     "v LIKE '2019-09%'",
     "starts_with(v, '2019')",
     'v IN (SELECT v FROM quarters)',
+    "v IN (VALUES ('2019-09-28'))",
+    "v = ANY ('[2019-09-28]'::text[])",
+    "v IN (WITH p AS (SELECT '2019-09-28' AS x) FROM p)",
+    'v IN (SELECT v::text FROM days)',
+    "v IN (SELECT strftime(v, '%d.%m.%Y') FROM days)",
+    "v LIKE 'September%'",
+    "v LIKE 'Oct 0%'",
+    "v LIKE '2019-09' || '%'",
+    "regexp_matches(v, '^2019-09')",
+    "left(v, 4) = '2019'",
+    "lower(v) = '2019-09-28'",
+    "TRY_CAST(v AS date) = '2019-09-28'",
   ].map((test) => `FROM named WHERE ${test}`),
   ...["'$2.5'", "'2.50'", "'$1300.00'"].map((value) => `FROM prices WHERE v = ${value}`),
   ...['count(DISTINCT v)', 'DISTINCT v', 'mode(v)', 'count(*) OVER (PARTITION BY v)'].map(
@@ -77,7 +93,8 @@ it.each([
   'SELECT v FROM mixed UNION SELECT NULL',
   'SELECT count(DISTINCT s.v) FROM nested',
   ...['errors', 'words'].flatMap((table) => [`SELECT count(v) FROM ${table}`, `FROM ${table}`]),
-  'SELECT count(*) FROM two',
+  ...['two', 'several', 'units'].map((table) => `SELECT count(*) FROM ${table}`),
+  "FROM prices WHERE v LIKE '2.%'",
 ])('warns: %s', async (sql) => expect(await warned(sql)).toBe(true))
 
 it.each([
@@ -88,6 +105,10 @@ it.each([
     "v LIKE '%2019'",
     "v LIKE 'Sep%'",
     "right(v, 4) = '2019'",
+    "left(v, 3) = 'Sep'",
+    "lower(v) = 'oct 1, 2019'",
+    "split_part(v, ', ', 2) = '2019'",
+    "v IN (SELECT strftime(v, '%b %-d, %Y') FROM days)",
     "strptime(v, '%b %d, %Y') = '2019-09-28'",
   ].map((test) => `FROM named WHERE ${test}`),
   "FROM prices WHERE v = '$3.00'",
@@ -98,6 +119,8 @@ it.each([
   'SELECT count(DISTINCT s.n) FROM nested',
   ...['errors', 'words'].map((table) => `SELECT count(*), max(id) FROM ${table}`),
   'SELECT count(name) FROM pairs',
+  'FROM houses',
+  'SELECT x FROM errors JOIN (VALUES (1)) v (x) ON x = id, range(2)',
 ])('does not warn: %s', async (sql) => expect(await warned(sql)).toBe(false))
 
 it('judges a statement by its values, and a table by its new rows', async () => {
