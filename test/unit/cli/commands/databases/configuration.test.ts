@@ -171,7 +171,7 @@ describe('db:routing:config', () => {
     expect(
       (await fake(noNode).rdb('db:routing:config orders --cpu-threshold 85')).stderr,
     ).toContain('(ERR_DATABASE_UNKNOWN)')
-    expect((await fake(noNode).rdb('db:routing:config users --interval 3')).stderr).toContain(
+    expect((await fake(noNode).rdb('db:routing:config users --interval 0')).stderr).toContain(
       '(ERR_OPTION_INVALID)',
     )
     expect((await fake(noNode).rdb('db:routing:config nope --interval 60')).code).not.toBe(0)
@@ -541,8 +541,8 @@ describe('db:measure:start', () => {
       'ERR_OPTION_INVALID',
     ],
     [
-      'an interval within the timeout',
-      'db:measure:start users --db users=. --interval 2',
+      'an interval within a given timeout',
+      'db:measure:start users --db users=. --interval 2 -- --ping-timeout 5s',
       'ERR_OPTION_INVALID',
     ],
   ])('starts nothing with %s', async (_what, line, code) => {
