@@ -99,6 +99,7 @@ export class Site {
       args: ['--postgres-listen', 'off'],
       databaseArgs: flagsFor([this.primary]),
     })
+    await reporter.ready()
     await reporter.drill(PRIMARY_CPU_PERCENT, CALM_PERCENT)
     await this.#mesh.untilAllSee(this.#mesh.nodes)
     const replicas = this.replicas.filter(({ server }) => server !== this.primary)
