@@ -54,7 +54,7 @@ export const tenHosts = membership(10, { leave: 5, idle: 1 }, [
 ])
 
 export const thirtyHosts = membership(30, { leave: 5, cut: 3, 'kill-third': 3 }, [
-  { name: 'a change reaches all of 30, ms', pattern: /^leave/, target: 50 },
+  { name: 'a change reaches all of 30, ms', pattern: /^leave/, target: 50, published: 58 },
   {
     name: 'all of 30 know of a host that is cut off, ms',
     pattern: /^host cut.*last.*median/,

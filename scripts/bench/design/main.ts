@@ -18,7 +18,7 @@ const PARTS: Readonly<Record<string, Part>> = {
 const { values: flags } = readFlags(
   `npm run bench -- design [flags]
 
-Takes about a quarter of an hour. The parts ten, thirty and elections need root and: apt-get install -y iproute2 nftables serf etcd-server
+Takes about twenty minutes. The parts ten, thirty and elections need root and: apt-get install -y iproute2 nftables serf etcd-server
 
   --only A,B   of ${Object.keys(PARTS).join(', ')}
   --no-peers   without Serf and etcd

@@ -27,6 +27,8 @@ const FLIGHTS = `CREATE TABLE flights AS SELECT 'A' || hash(range) % 300 AS orig
   (hash(range + 1) % 200)::int AS delay FROM range(3000000)`
 const REPORT = 'SELECT origin, count(*), avg(delay) FROM flights GROUP BY origin ORDER BY origin'
 const MESSAGES_IN_FLIGHT = 1_000
+const REAL_PEERS = 20
+const WARM_QUERIES = 5_000
 
 interface Site {
   readonly folder: string
@@ -128,22 +130,19 @@ export const measurements = onSite(async ({ startPeers }) => {
   }
 })
 
-/** The peers keep few connections to each other, so that two cores can carry them. */
+/** Takes the time that the node reports for each route. Two cores cannot carry a hundred peers. */
 export const decision = onSite(async ({ node, startPeers }) => {
-  const settings = { ...EMPTY, connectionsMax: 8, membership: { preset: 'wan' } } as const
-  await Promise.all([startPeers(50, settings), startPeers(50, settings)])
+  await Promise.all([startPeers(REAL_PEERS / 2, EMPTY), startPeers(REAL_PEERS / 2, EMPTY)])
   const hasAll = async (): Promise<void> => {
     const { candidates } = await node.explain('SELECT', { database: 'd' })
-    if (candidates.length < 100) throw new Error(`there are ${candidates.length} candidates`)
+    if (candidates.length < REAL_PEERS) throw new Error(`there are ${candidates.length} candidates`)
   }
-  await eventually('100 peers', hasAll, 120_000)
-  await delay(15_000)
+  await eventually('all peers', hasAll)
   const times: number[] = []
-  while (times.length < 10_000) times.push((await run(node, 'SELECT')).decisionUs)
+  while (times.length < 2 * WARM_QUERIES) times.push((await run(node, 'SELECT')).decisionUs)
   await hasAll()
-  return [
-    { name: 'a decision among 100 peers, µs', value: median(times.slice(5_000)), target: 100 },
-  ]
+  const name = `a node's decision among ${REAL_PEERS} peers, µs`
+  return [{ name, value: median(times.slice(WARM_QUERIES)), target: 100, published: 140 }]
 })
 
 export const forwarding = onSite(async ({ folder, startPeers }) => {
@@ -155,6 +154,9 @@ export const forwarding = onSite(async ({ folder, startPeers }) => {
   )) as [Library.Client, Library.Client]
   try {
     await eventually('a forwarded query', () => run(entry, REPORT))
+    // A node that serves queries has optimized their way.
+    for (let count = 0; count < WARM_QUERIES; count++)
+      await Promise.all([holder, entry].map((client) => run(client, 'FROM flights LIMIT 300')))
     const ratios: number[] = []
     // The second of two finds warmer caches, so they take turns.
     for (let pair = -50; pair < 200; pair++) {
