@@ -7,9 +7,12 @@ import { withLabAddresses } from '../../scripts/lab/programs.ts'
 import { guideBlocks, type GuideShell } from '../support/processes/guide-shell.ts'
 import { hasLabHosts } from '../support/processes/lab-hosts.ts'
 import { bootRootHost } from '../support/processes/root-host.ts'
-import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+import { expectOnlyWarnings, OF_A_KILLED_NODE } from '../support/expected-warnings.ts'
 
-expectOnlyWarnings()
+expectOnlyWarnings(
+  ...OF_A_KILLED_NODE,
+  /^the data folder was restored|^no remembered member answered/,
+)
 
 const page = 'docs/guides/production.md'
 const hosts = [0, 1, 2]

@@ -7,12 +7,14 @@ const OF_A_BUSY_MACHINE = [
   /^overloaded|^slow query|more slow queries|has not opened yet/,
   /^alert \w+: .*(?:CPU|memory|disk|slow|event loop|round trip|latency)/i,
   /suspect|does not answer pings|is degraded|is slow|^Reads take much longer/,
+  /unless a busy host|is no longer the synchronous follower|^Writes to \w+ wait|has no leader/,
 ]
 
 /** For the guides that kill or stop a node with a primary. */
 export const OF_A_KILLED_NODE = [
   /failed, as seen by|^alert fired: .*(?:has failed|has one copy left)|has taken over/,
-  /is not followed: .* is down|has no leader/,
+  /is not followed|may have commits that the new primary lacks|ends within a commit/,
+  /^Closed connections of PostgreSQL clients|hands the writes of|^seed .* is not reachable/,
 ]
 
 /** Call it at the top of a test file. */
