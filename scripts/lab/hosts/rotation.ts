@@ -15,7 +15,8 @@ import type { Site } from './site.ts'
 /** Outlasts the ten minutes that a peer has to show a current key. */
 const WATCH_MS = { whole: 630_000, short: 20_000 } as const
 /** The hosts share one machine with whatever else it runs. */
-const OF_THE_MACHINE = /^overloaded|^slow query|^Reads take much longer|^alert \w+: .*(?:CPU|memory|disk)/
+const OF_THE_MACHINE =
+  /^overloaded|^slow query|^Reads take much longer|^alert \w+: .*(?:CPU|memory|disk)/
 
 interface RotationDeps {
   readonly site: Site
