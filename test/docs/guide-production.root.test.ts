@@ -9,10 +9,7 @@ import { hasLabHosts } from '../support/processes/lab-hosts.ts'
 import { bootRootHost } from '../support/processes/root-host.ts'
 import { expectOnlyWarnings, OF_A_KILLED_NODE } from '../support/expected-warnings.ts'
 
-expectOnlyWarnings(
-  ...OF_A_KILLED_NODE,
-  /^the data folder was restored|^no remembered member answered/,
-)
+expectOnlyWarnings(...OF_A_KILLED_NODE, /^the data folder was restored/)
 
 const page = 'docs/guides/production.md'
 const hosts = [0, 1, 2]

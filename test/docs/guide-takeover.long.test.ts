@@ -5,7 +5,7 @@ import { unmergedFiles } from '../../src/databases/replication/copy-folders.ts'
 import { type CommandResult, type NodeProcess, TestMesh } from '../support/processes/nodes.ts'
 import { expectOnlyWarnings, OF_A_KILLED_NODE } from '../support/expected-warnings.ts'
 
-expectOnlyWarnings(...OF_A_KILLED_NODE, /expected members and needs|Quorum lost|lost its writes/)
+expectOnlyWarnings(...OF_A_KILLED_NODE)
 
 const PATIENT = { timeout: 90_000, interval: 200 }
 const guide = await readFile(new URL('../../docs/guides/takeover.md', import.meta.url), 'utf8')

@@ -12,7 +12,8 @@ const OF_A_BUSY_MACHINE = [
 
 /** For the guides that kill or stop a node with a primary. */
 export const OF_A_KILLED_NODE = [
-  /failed, as seen by|^alert fired: .*(?:has failed|has one copy left)|has taken over/,
+  /failed, as seen by|^alert fired|has taken over|lost its writes|expected members and needs/,
+  /^no (?:seed|remembered member) answered|^The writes of \w+ (?:stay here|did not return)/,
   /is not followed|may have commits that the new primary lacks|ends within a commit/,
   /^Closed connections of PostgreSQL clients|hands the writes of|^seed .* is not reachable/,
 ]
