@@ -167,7 +167,7 @@ describe.skipIf(postgresBin === null)('a node that lists its servers', () => {
         .locator('#databases tr', { hasText: at(primary) })
         .getByRole('link')
         .click()
-      await page.getByText('Use a plain BEGIN').waitFor()
+      await page.getByText(/^Use a plain BEGIN/).waitFor()
       await page
         .getByRole('table', { name: 'cost the primary' })
 
