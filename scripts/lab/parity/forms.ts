@@ -11,6 +11,8 @@ export interface Form {
   readonly vanishMs: number
   /** A short read must take less than this much longer than directly. */
   readonly addedLimitMs: number
+  /** The share of the short reads that must move in each window. */
+  readonly windowPercentMin: number
 }
 
 export const FULL: Form = {
@@ -22,6 +24,7 @@ export const FULL: Form = {
   lagMs: 4000,
   vanishMs: 12_000,
   addedLimitMs: 2000,
+  windowPercentMin: 50,
 }
 
 export const SHORT: Form = {
@@ -34,4 +37,6 @@ export const SHORT: Form = {
   vanishMs: 6000,
   // Leaves room for a busy machine, and still catches a read that waits for a whole stall.
   addedLimitMs: 3500,
+  // Three faults begin in the first window, and each costs a busy machine a second of reads.
+  windowPercentMin: 25,
 }

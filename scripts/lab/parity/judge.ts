@@ -24,6 +24,7 @@ export interface Evidence {
   /** 'none' if both runs were direct. */
   readonly node: 'running' | 'ended' | 'none'
   readonly addedLimitMs: number
+  readonly windowPercentMin: number
 }
 
 export interface Finding {
@@ -78,7 +79,7 @@ export function judge(evidence: Evidence): Judgement {
   if (node !== 'none' && (of === 0 || 100 * moved < MOVED_PERCENT_MIN * of))
     violations.push(`only ${moved} of ${of} short reads moved while a replica was well`)
   for (const [window, share] of node === 'none' ? [] : shares.windows)
-    if (100 * share.moved < MOVED_PERCENT_MIN * share.of)
+    if (100 * share.moved < evidence.windowPercentMin * share.of)
       violations.push(`${window}: only ${share.moved} of ${share.of} moved`)
   if (node === 'ended') violations.push('the node ended')
   if (evidence.conflicts === 0) violations.push('the lab caused no recovery conflict')

@@ -27,7 +27,7 @@ PG_BIN names the folder of PostgreSQL's programs.
 
   --seed N           the first seed (1); without --seeds, the only one
   --seeds N          the number of days (${FULL.seeds})
-  --short            one day of ${SHORT.dayMs / 1000} s, whose replicas cancel reads sooner
+  --short            one day of ${SHORT.dayMs / 1000} s, whose replicas cancel reads sooner; a window needs ${SHORT.windowPercentMin} %
   --week             instead, an operator changes servers and nodes under Patroni, and upgrades
                      to the PostgreSQL in the folder PG_NEW_BIN, or else on the PATH
   --checkout FOLDER  run the node of another built checkout
@@ -129,6 +129,7 @@ async function runTwice(seed: number, options: DayOptions): Promise<Evidence> {
       conflicts: await site.conflicts(),
       node: hasNode ? nodeState : 'none',
       addedLimitMs: form.addedLimitMs,
+      windowPercentMin: form.windowPercentMin,
     }
   } finally {
     if (logFolder !== undefined) await site.keepLogs(join(logFolder, `seed-${seed}`))

@@ -28,6 +28,7 @@ const day = (change: Partial<Evidence>): Evidence => ({
   conflicts: 1,
   node: 'running',
   addedLimitMs: 2000,
+  windowPercentMin: 50,
   ...change,
 })
 
