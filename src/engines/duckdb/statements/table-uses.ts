@@ -28,7 +28,7 @@ export interface TableUses {
     readonly names: readonly string[]
     readonly functions: ReadonlySet<string>
   } | null
-  /** What stands in its FROM clauses, even if it may read more. */
+  /** The sources in the statement's FROM clauses. Unlike `reads`, they may be incomplete. */
   readonly sources: {
     readonly tables: readonly string[]
     readonly functions: readonly string[]

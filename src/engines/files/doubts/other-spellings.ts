@@ -4,7 +4,7 @@ import type { Cells } from './column-cells.ts'
 import type { Origin } from './query-scope.ts'
 import type { TextUse } from './text-uses.ts'
 
-/** What a query brings to one comparison, apart from the judged column. */
+/** The texts with which a query compares the judged column. */
 export interface Others {
   readonly whole: readonly string[]
   /** Texts that the query joins into a value. */

@@ -36,7 +36,7 @@ interface Found<Finding> extends TextPlace {
   readonly labels: readonly string[]
 }
 
-/** What the statements of one outline compare, whatever their values are. */
+/** The columns that the statements of one outline compare, whatever their values are. */
 interface Compared {
   readonly columns: ReadonlyArray<readonly TableColumn[]>
   /** The texts that are tested for equality. Null if anything is ordered or grouped. */

@@ -20,7 +20,7 @@ export function tidied(cell: string): string {
     .trim()
 }
 
-/** Also writes the digits and dashes of any script as in ASCII. */
+/** Tidies a cell, and writes the digits and dashes of any script as in ASCII. */
 export function withAsciiDigits(cell: string): string {
   if (/^[ -~]*$/.test(cell)) return cell.trim()
   return tidied(cell.normalize('NFKC'))
