@@ -73,7 +73,11 @@ export class PeerHealth {
     const load =
       database === undefined || reported === null
         ? reported
-        : { ...reported, overloaded: this.isOverloaded(reported, database) }
+        : {
+            cpuPercent: reported.cpuPercent,
+            memoryPercent: reported.memoryPercent,
+            overloaded: this.isOverloaded(reported, database),
+          }
     return peerStatus({ state, latency, load, thresholds: this.thresholds(database) })
   }
 

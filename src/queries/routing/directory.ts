@@ -31,7 +31,7 @@ export interface PeerDirectoryDeps {
   >
   /** Queries sent from here to a peer that have not finished. */
   readonly inFlightTo: (peerId: string) => number
-  readonly feedback: (peerId: string) => PeerFeedback | null
+  readonly feedback: (peerId: string, nowMs: number) => PeerFeedback | null
   /** Null when queries go directly. */
   readonly routeTo: (peerId: string) => TwoHopRoute | null
   readonly refusals: Pick<PeerRefusals, 'of'>
@@ -136,24 +136,31 @@ export class PeerDirectory {
 
   /** A listed server replaces the peers beside it, unless the request `needsNode`. */
   peerViews(database: string, needsNode = false): PeerView[] {
-    const owner = this.#deps.databases.get(database)
+    const { databases, slownessOf, clock } = this.#deps
+    const owner = databases.get(database)
     const copies = owner.candidates()
+    const nowMs = clock.nowMs()
     const listed = needsNode && copies.some(({ role }) => role === 'primary') ? [] : owner.listed
-    const views = listed.map((server) => this.#listedView(server, copies, database))
+    const views = listed.map((server) => this.#listedView(server, copies, database, nowMs))
     for (const copy of copies)
       if (!listed.some((server) => server.isSameAs(copy)))
-        views.push(this.#peerView(copy, database))
+        views.push(this.#peerView(copy, database, nowMs))
     return views.map((view) =>
-      this.#deps.slownessOf?.(owner, view.peerId) ? { ...view, isSlowed: true } : view,
+      slownessOf?.(owner, view.peerId, nowMs) ? { ...view, isSlowed: true } : view,
     )
   }
 
   /** The server itself says whether it is up. The peer beside it adds its host's load and place. */
-  #listedView(server: ListedServer, copies: readonly RemoteCopy[], database: string): PeerView {
+  #listedView(
+    server: ListedServer,
+    copies: readonly RemoteCopy[],
+    database: string,
+    nowMs: number,
+  ): PeerView {
     const { health, feedback } = this.#deps
     const { address, role, ready, lagMs, isOrphaned, engine } = server
     const peer = server.peerAmong(copies)
-    const host = peer === undefined ? UNKNOWN_HOST : this.#peerView(peer, database)
+    const host = peer === undefined ? UNKNOWN_HOST : this.#peerView(peer, database, nowMs)
     const isFar = (engine.roundTripMs ?? 0) > health.thresholds(database).latencyMs
     const { running, waiting } = engine.counts()
     return {
@@ -171,14 +178,14 @@ export class PeerDirectory {
         engine.roundTripMs === null ? null : Math.max(ROUND_TRIP_MS_MIN, engine.roundTripMs),
       // The primary also has the writes, so an equally near replica comes first.
       inFlightThere: host.inFlightThere + Number(role === 'primary'),
-      feedback: feedback(address),
+      feedback: feedback(address, nowMs),
       refusal: null,
       inFlightFromHere: running + waiting,
     }
   }
 
-  #peerView(copy: RemoteCopy, database: string): PeerView {
-    const { membership, health, loads, clock, inFlightTo, feedback, routeTo, refusals } = this.#deps
+  #peerView(copy: RemoteCopy, database: string, nowMs: number): PeerView {
+    const { membership, health, loads, inFlightTo, feedback, routeTo, refusals } = this.#deps
     const { peerId, state } = copy
     const { signed } = copy.member
     const { datacenter, rack, labels, prices, capacity } = signed.record
@@ -195,7 +202,7 @@ export class PeerDirectory {
       labels,
       prices,
       capacity,
-      feedback: feedback(peerId),
+      feedback: feedback(peerId, nowMs),
       refusal: refusals.of(peerId),
       lagMs: copy.lagMs,
       state,
@@ -212,7 +219,7 @@ export class PeerDirectory {
       inFlightThere: load?.inFlight ?? 0,
       serviceMs: load === null ? null : serviceMsOf(load, database),
       inFlightFromHere: inFlightTo(peerId),
-      loadAgeMs: load === null ? null : clock.nowMs() - load.reportedAtMs,
+      loadAgeMs: load === null ? null : nowMs - load.reportedAtMs,
     }
   }
 }

@@ -59,8 +59,8 @@ export class PeerExperience {
     return { ...this.#feedback.counters, ...this.#outliers.counters, sessions: this.affinity.size }
   }
 
-  feedback(peerId: string): PeerFeedback | null {
-    return this.#feedback.feedback(this.#deps.clock.nowMs(), peerId)
+  feedback(peerId: string, nowMs = this.#deps.clock.nowMs()): PeerFeedback | null {
+    return this.#feedback.feedback(nowMs, peerId)
   }
 
   /** A member that is up serves these databases. `isNew`: it has just joined. */

@@ -80,7 +80,7 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
       clock,
     })
     const directory: PeerDirectory = new PeerDirectory({
-      slownessOf: (database, peerId) => readTimes.slownessOf(database, peerId),
+      slownessOf: (database, peerId, nowMs) => readTimes.slownessOf(database, peerId, nowMs),
       membership,
       databases,
       health: latency.health,
@@ -88,7 +88,7 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
       loads: load.peers,
       admission,
       inFlightTo: (peerId) => connections.inFlight(peerId),
-      feedback: (peerId) => experience.feedback(peerId),
+      feedback: (peerId, nowMs) => experience.feedback(peerId, nowMs),
       routeTo: (peerId) => latency.twoHop.routeTo(peerId),
       refusals,
       clock,

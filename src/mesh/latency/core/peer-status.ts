@@ -33,6 +33,9 @@ export interface PeerStatusVerdict {
   readonly reason: string | null
 }
 
+const HEALTHY: PeerStatusVerdict = { status: 'healthy', reason: null }
+const degraded = (reason: string): PeerStatusVerdict => ({ status: 'degraded', reason })
+
 /**
  * Returns the first finding that applies, in this order: gone, silent, suspect, slow, loaded.
  * Latency is judged by the distance, so that a busy peer does not also count as far. A peer is
@@ -45,7 +48,6 @@ export function peerStatus({
   thresholds,
 }: PeerStatusInput): PeerStatusVerdict {
   const { latencyMs, failures } = thresholds
-  const degraded = (reason: string): PeerStatusVerdict => ({ status: 'degraded', reason })
   if (state === 'failed') return { status: 'unhealthy', reason: 'failed' }
   if (state === 'left') return { status: 'unhealthy', reason: 'left the mesh' }
   if (state === 'joining') return degraded('still joining')
@@ -58,7 +60,7 @@ export function peerStatus({
   if (latency !== null && latency.samples > 0 && latency.distanceMs >= latencyMs)
     return degraded(`latency ${Math.round(latency.distanceMs)} ms is not below ${latencyMs} ms`)
   const loadReason = load === null ? null : describeLoad(load, thresholds)
-  return loadReason === null ? { status: 'healthy', reason: null } : degraded(loadReason)
+  return loadReason === null ? HEALTHY : degraded(loadReason)
 }
 
 function describeLoad(

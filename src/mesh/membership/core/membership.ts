@@ -77,7 +77,7 @@ export class Membership {
   /** The known members without this node, the failed and the left included. O(N). */
   members(): Member[] {
     const { table } = this.#shared
-    return Array.from(table.entries(), (entry) =>
+    return [...table.entries()].map((entry) =>
       entry.state !== 'alive' && this.roles.isApplication(entry.signed.record)
         ? { ...table.view(entry), isDispensable: true }
         : table.view(entry),
