@@ -2,13 +2,14 @@
  * Gathers the evidence of one column, cell by cell. This class alone decides what a cell means; the
  * SQL that it writes only counts the cells from which there is nothing more to learn.
  */
+import { GAPS } from '../words/tokens.ts'
 import { FIRST_CELLS_MAX, FRACTIONS_MAX } from './cell-examples.ts'
 import { type CellFormat, fits, matchesInSql, padded, surelyFits } from './cell-format.ts'
 import { isMissing, isOneOf } from './cell-formats.ts'
 import { type ColumnEvidence, mayBeDecimal } from './column-evidence.ts'
 import { OTHER_MINUS, withPlainMinus } from './minus-signs.ts'
 import { isMissingMark, withoutPadding } from './missing-marks.ts'
-import { GAPS, NOT_FINITE } from './number-formats.ts'
+import { NOT_FINITE } from './number-formats.ts'
 
 /** Matches all cells of the built-in formats of numbers and dates, and similar ones. */
 const FIGURE = padded(

@@ -1,5 +1,6 @@
 /** The formats of numbers. Each accepts only numbers whose digits its type keeps. */
 import { sqlString } from '../../../sql/quoting.ts'
+import { GAPS } from '../words/tokens.ts'
 import { type CellFormat, type DecimalSign, matchesInSql, padded } from './cell-format.ts'
 import { isShortestDouble, isUnsafeInteger, keepsDigits } from './number-digits.ts'
 
@@ -7,8 +8,6 @@ import { isShortestDouble, isUnsafeInteger, keepsDigits } from './number-digits.
 export const DOUBLE_DIGITS = 15
 export const DECIMAL_DIGITS_MAX = 38
 
-/** Spaces and apostrophes that separate thousands. They cannot be mistaken for a decimal sign. */
-export const GAPS = " '\u2019\u00a0\u2009\u202f"
 /** NaN and infinity as Python, R, JavaScript and PostgreSQL write them. */
 export const NOT_FINITE = 'nan|NaN|[-+]?(?:inf|Inf|Infinity)'
 const IS_NOT_FINITE = new RegExp(`^(?:${NOT_FINITE})$`)

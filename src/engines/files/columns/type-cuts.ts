@@ -1,4 +1,5 @@
 /** Describes the cells that a type from the settings would round or cut. */
+import { UNICODE_MINUS } from '../words/tokens.ts'
 import type { CellFormat, DecimalSign } from './cell-format.ts'
 import { keepsDigits, significantDigits } from './number-digits.ts'
 
@@ -14,7 +15,7 @@ const DEFAULT_SCALE = 3
 /** Finds a number that may have three decimals or be thousands, also where no format fits all. */
 export const OPEN_NUMBER: CellFormat = {
   ...cut('open number', ''),
-  pattern: ' *[-+(\u2212]?[1-9][0-9]{0,2}[.,][0-9]{3}[)]? *',
+  pattern: ` *[-+(${UNICODE_MINUS}]?[1-9][0-9]{0,2}[.,][0-9]{3}[)]? *`,
 }
 
 /** DuckDB gives these abbreviations the meanings of old Java, which people do not use. */

@@ -1,12 +1,18 @@
 /**
  * The words, numbers and signs of a cell. The readers of dates and numbers share them, and each has
  * its own policy: `columns` takes plain formats, `conversion` is strict, and `order` is generous.
+ * DuckDB runs the patterns of `columns` over whole files, so those share only signs and words.
  */
 
 export const WORD = /[\p{L}\p{M}]+/gu
+/** Spaces and apostrophes that separate thousands. They cannot be mistaken for a decimal sign. */
+export const GAPS = " '\u2019\u00a0\u2009\u202f"
+export const UNICODE_MINUS = '\u2212'
 /** With its separators of thousands, its fraction and its exponent. */
-export const NUMBER =
-  /(?:\d+|(?<![\p{L}\d])(?=\.\d))(?:[.,]\d+|[ '’]\d{3}(?!\d))*(?:[ed][-+]?\d+$)?/giu
+export const NUMBER = new RegExp(
+  String.raw`(?:\d+|(?<![\p{L}\d])(?=\.\d))(?:[.,]\d+|[${GAPS}]\d{3}(?!\d))*(?:[ed][-+]?\d+$)?`,
+  'giu',
+)
 export const CURRENCY_CODES: ReadonlySet<string> = new Set(Intl.supportedValuesOf('currency'))
 /** Some currencies have an abbreviation instead of a sign. */
 const CURRENCY = /\p{Sc}|^\W*(?:kr|Rs|S?Fr|Rp|RM|zł|Kč|Ft|R(?= ))[. ]*[-()]?$/u
@@ -16,7 +22,7 @@ export function tidied(cell: string): string {
   return cell
     .replaceAll(/\p{Cf}/gu, '')
     .replaceAll(/\s+/g, ' ')
-    .replaceAll('\u2212', '-')
+    .replaceAll(UNICODE_MINUS, '-')
     .trim()
 }
 
