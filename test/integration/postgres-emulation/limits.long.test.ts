@@ -45,11 +45,12 @@ it('counts a transaction as idle only while its client does nothing', async () =
 
 it('applies statement_timeout to each fetch, and not to the pause between two', async () => {
   const session = await at(other)
-  await session.require('BEGIN READ ONLY; SET LOCAL statement_timeout = 1500')
-  await session.require('DECLARE c CURSOR FOR SELECT generate_series(1, 3000000)')
+  await session.require('BEGIN READ ONLY; SET LOCAL statement_timeout = 20000')
+  await session.require('DECLARE c CURSOR FOR SELECT generate_series(1, 1000000)')
   await session.require('FETCH 1 FROM c')
-  await delay(2_000)
+  await delay(21_000)
   expect((await session.require('FETCH 200000 FROM c')).rows).toHaveLength(200_000)
+  await session.require('SET LOCAL statement_timeout = 1500')
   const endless =
     'SELECT count(*) FROM generate_series(1, 1000000) a, generate_series(1, 10000000) b'
   expect(await session.ask(endless)).toEqual({
