@@ -5,10 +5,14 @@ import pg from 'pg'
 import { callControlOnce } from '../../dist/base/control/control-client.js'
 import { readRuntimeFile } from '../../dist/base/local/runtime-file.js'
 import { rdb, startNode } from './mesh.mjs'
-import { check, command, until } from './narrator.mjs'
+import { check, command, say, until } from './narrator.mjs'
 
 export const DATABASE = 'travel'
 
+/** The node that seems to be in another zone. */
+export const FAR_NODE = 'three'
+
+const farAway = ['--import', new URL('far-away.mjs', import.meta.url).href]
 const commandMs = 300_000
 const stopWaitMs = 5_000
 const logLinesShown = 8
@@ -19,6 +23,8 @@ const hiddenFlags = [
 ]
 
 const isRunning = ({ child }) => child.exitCode === null && child.signalCode === null
+
+export const seedOf = ({ runtime }) => `/ip4/${runtime.udp.replace(':', '/tcp/')}`
 
 export class DemoMesh {
   #nodes = new Map()
@@ -44,6 +50,7 @@ export class DemoMesh {
       dataDir: join(this.folder, name),
       logPath,
       detached: this.#isDetached,
+      execArgv: name === FAR_NODE ? farAway : [],
       args: [...args, ...hiddenFlags],
     })
     const node = { ...started, args, logPath }
@@ -70,11 +77,31 @@ export class DemoMesh {
   async run(node, args, isDone = ({ code }) => code === 0) {
     const words = args.map((word) => (word.includes(' ') ? `"${word}"` : word))
     command(`$ rdb ${words.join(' ')} --node ${node.name}`)
-    await until(`rdb ${args[0]}`, async () => {
+    return await until(`rdb ${args[0]}`, async () => {
       const result = await rdb([...args, '--data-dir', node.dataDir], { timeoutMs: commandMs })
       if (!(await isDone(result))) throw new Error(result.stderr)
-      return true
+      return result
     })
+  }
+
+  /** Waits for a message in the log of a node, and shows it. */
+  async showLogged(node, pattern) {
+    const message = await until(`${node.name} to log ${pattern}`, async () => {
+      const lines = (await readFile(node.logPath, 'utf8')).match(/^\{.*\}$/gm) ?? []
+      return lines.map((line) => JSON.parse(line).msg).findLast((text) => pattern.test(text))
+    })
+    say(`log of ${node.name}: ${message}`)
+  }
+
+  /** Starts a node that was killed, with a running one as its seed. */
+  startAgain({ name, args }) {
+    return this.start(name, ['--seed', seedOf(this.running[0]), ...args.slice(-2)])
+  }
+
+  async kill(node) {
+    command(`$ kill -9 ${node.pid}   # ${node.name}`)
+    node.child.kill('SIGKILL')
+    await node.exited
   }
 
   /** Calls a method of the node as `rdb` does, without the start of a process. */

@@ -1,4 +1,4 @@
-// npm run demo: three node processes show a copy, a read that moves, and a takeover of the writes.
+// npm run demo: three node processes join, move a read under overload, and take over the writes.
 import { mkdtemp } from 'node:fs/promises'
 import { availableParallelism, loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
