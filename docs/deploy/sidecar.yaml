@@ -47,7 +47,11 @@ spec:
             - name: PGPASSWORD
               valueFrom: { secretKeyRef: { name: reedbase-sidecar, key: password } }
           startupProbe:
-            exec: { command: [test, -S, /run/reedbase/.s.PGSQL.7432] }
+            # It connects, because a killed node leaves its socket behind.
+            exec:
+              command:
+                [node, -e, "net.connect('/run/reedbase/.s.PGSQL.7432', () => process.exit())"]
+            timeoutSeconds: 5
             periodSeconds: 1
             failureThreshold: 90
           volumeMounts:

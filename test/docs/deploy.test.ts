@@ -1,6 +1,18 @@
 /** Holds docs/deploy to the options and paths that there are. */
 import { execFile, spawnSync } from 'node:child_process'
-import { chown, copyFile, mkdir, mkdtemp, readFile, readdir, rm, stat } from 'node:fs/promises'
+import { once } from 'node:events'
+import {
+  chown,
+  copyFile,
+  link,
+  mkdir,
+  mkdtemp,
+  readFile,
+  readdir,
+  rm,
+  stat,
+} from 'node:fs/promises'
+import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -121,6 +133,20 @@ describe('docs/deploy', () => {
     const { postgres } = optionsOf(text.replace('$(POD_NAME)', 'pod').match(/(?<=- )--\S+/g) ?? [])
     expect(parseAllDocuments(text).flatMap(({ errors }) => errors)).toEqual([])
     expect(text).toContain(`{ name: PGHOST, value: ${postgres.socketDir} }`)
+  })
+
+  it("the sidecar's probe fails on the socket of a killed node", async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'p'))
+    onTestFinished(() => rm(folder, { recursive: true }))
+    const [, script = ''] = /\[node, -e, "(.*)"\]/.exec(await textOf('sidecar.yaml')) ?? []
+    const probe = () =>
+      spawnSync(process.execPath, ['-e', script.replace('/run/reedbase', folder)]).status
+    const server = createServer().listen(join(folder, 'own'))
+    await once(server, 'listening')
+    await link(join(folder, 'own'), join(folder, '.s.PGSQL.7432'))
+    expect(probe()).toBe(0)
+    server.close()
+    expect(probe()).toBe(1)
   })
 
   it('systemd finds nothing wrong with the unit but the missing program', async ({ skip }) => {

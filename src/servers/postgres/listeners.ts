@@ -98,7 +98,7 @@ export class Listeners {
   async #openSocket(folder: string): Promise<void> {
     const { log, options } = this.#inspection
     const server = this.#createServer(true)
-    this.#unix = new UnixSocket(folder, this.#port)
+    this.#unix = new UnixSocket(folder, this.#port, log)
     const { path } = this.#unix
     await this.#unix.open(server, options.postgres.sharePort)
     guardServer(server)

@@ -1,19 +1,23 @@
 /**
  * The Unix socket for PostgreSQL clients. Each node listens under a name of its own, and the name
- * that libpq expects is a link to one of those. So nodes can pass it on without a gap.
+ * that libpq expects is a link to one of those. So nodes can pass it on without a gap, and take it
+ * over from one that has crashed.
  */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { constants } from 'node:fs'
-import { access, readdir, readlink, rename, rm, symlink } from 'node:fs/promises'
+import { access, link, readdir, rename, rm, stat, symlink } from 'node:fs/promises'
 import type { Server } from 'node:net'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { errorMessage, MeshError } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
 import { connectOnce } from '../../base/streams/connect-once.ts'
 
 /** macOS allows a socket's path 103 bytes, and Linux 107. The name takes up to 15. */
 const FOLDER_BYTES_MAX = 88
 const PROBE_MS = 1_000
+const WATCH_MS = 500
 
 /** @throws MeshError ERR_ADDRESS_UNAVAILABLE */
 export async function checkSocketFolder(folder: string): Promise<void> {
@@ -29,9 +33,13 @@ export class UnixSocket {
   /** The start of the names under which nodes listen for this port. */
   readonly #prefix: string
   readonly #name: string
+  readonly #log: Pick<Log, 'info' | 'warn'>
+  readonly #left = new AbortController()
+  #watching: Promise<void> | undefined
   readonly path: string
 
-  constructor(folder: string, port: number) {
+  constructor(folder: string, port: number, log: Pick<Log, 'info' | 'warn'>) {
+    this.#log = log
     this.#folder = folder
     this.#prefix = `.r${port}.`
     this.#name = this.#prefix + randomBytes(3).toString('hex')
@@ -41,15 +49,13 @@ export class UnixSocket {
   /** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE */
   async open(server: Server, isShared: boolean): Promise<void> {
     await checkSocketFolder(this.#folder)
-    const holder = await this.#holder()
-    const isOfNode = holder?.startsWith(this.#prefix) === true
-    const isInUse = await isListening(this.path)
-    if (isInUse && !(isShared && isOfNode))
+    const isOfNode = (await this.#holder()) !== null
+    if ((await isListening(this.path)) && !(isShared && isOfNode))
       throw new MeshError('ERR_PORT_BUSY', `another program listens at ${this.path}`, {
         nextStep: 'Stop that program, or choose another folder with --postgres-socket-dir.',
       })
     try {
-      if (isOfNode && !isInUse) await rm(join(this.#folder, holder), { force: true })
+      await this.#removeDeadHolder()
       // As with PostgreSQL, the folder alone decides who may connect.
       const path = join(this.#folder, this.#name)
       await once(server.listen({ path, readableAll: true, writableAll: true }), 'listening')
@@ -57,28 +63,75 @@ export class UnixSocket {
     } catch (error) {
       throw unusable(this.#folder, error)
     }
+    if (isShared) this.#watching = this.#watch()
   }
 
   /** Passes the name on to another node that listens here, or else removes it. */
   async leave(): Promise<void> {
+    this.#left.abort()
+    await this.#watching
     if ((await this.#holder()) !== this.#name) return
-    for (const name of await readdir(this.#folder)) {
-      const isOther = name.startsWith(this.#prefix) && name !== this.#name
-      if (isOther && (await isListening(join(this.#folder, name)))) return await this.#leadTo(name)
-    }
+    for (const name of await this.#namesOfNodes())
+      if (name !== this.#name && (await isListening(join(this.#folder, name))))
+        return await this.#leadTo(name)
     await rm(this.path, { force: true })
   }
 
-  /** Null if the name is missing, or no link. */
-  #holder(): Promise<string | null> {
-    return readlink(this.path).catch(() => null)
+  /** Takes the name whenever it leads to nobody. Nothing announces the crash of its holder. */
+  async #watch(): Promise<void> {
+    const { signal } = this.#left
+    let hasWarned = false
+    while (await delay(WATCH_MS, true, { signal, ref: false }).catch(() => false))
+      try {
+        if ((await this.#holder()) === this.#name) continue
+        if (!(await this.#removeDeadHolder()) && (await inodeOf(this.path)) !== null) continue
+        await this.#leadTo(this.#name)
+        this.#log.info({ path: this.path }, `${this.path} led to no node, and now leads here`)
+      } catch (err) {
+        if (!hasWarned) this.#log.warn({ err }, `${this.path} could not be taken over`)
+        hasWarned = true
+      }
   }
 
-  async #leadTo(name: string): Promise<void> {
-    const link = join(this.#folder, `.next${this.#name}`)
-    await symlink(name, link)
-    await rename(link, this.path)
+  /** Returns whether the socket at the name refuses connections. */
+  async #removeDeadHolder(): Promise<boolean> {
+    const holder = await this.#holder()
+    const path = holder === null ? this.path : join(this.#folder, holder)
+    if ((await connectOnce({ path }, PROBE_MS)) !== 'refused') return false
+    if (holder !== null) await rm(path, { force: true })
+    return true
   }
+
+  /** The own name of the node that the socket leads to; null if it leads to none. */
+  async #holder(): Promise<string | null> {
+    const inode = await inodeOf(this.path)
+    if (inode === null) return null
+    for (const name of await this.#namesOfNodes())
+      if ((await inodeOf(join(this.#folder, name))) === inode) return name
+    return null
+  }
+
+  async #namesOfNodes(): Promise<string[]> {
+    // The node may be allowed to write to the folder, but not to list it.
+    const names = await readdir(this.#folder).catch(() => [this.#name])
+    return names.filter((name) => name.startsWith(this.#prefix))
+  }
+
+  /**
+   * In a folder like /tmp, Linux lets only its owner follow a symbolic link. So that kind serves
+   * only where the file system has no hard links.
+   */
+  async #leadTo(name: string): Promise<void> {
+    const next = join(this.#folder, `.next${this.#name}`)
+    await link(join(this.#folder, name), next).catch(() => symlink(name, next))
+    await rename(next, this.path)
+    // A rename between two links of one file leaves both.
+    await rm(next, { force: true })
+  }
+}
+
+async function inodeOf(path: string): Promise<bigint | null> {
+  return (await stat(path, { bigint: true }).catch(() => null))?.ino ?? null
 }
 
 async function isListening(path: string): Promise<boolean> {

@@ -1,7 +1,7 @@
 /** Nodes that share a port, and the Unix socket. */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, readdir, stat, writeFile } from 'node:fs/promises'
+import { lstat, mkdir, readdir, stat, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -64,6 +64,21 @@ describe('the listeners for PostgreSQL clients', () => {
     expect((await next.exited).code).toBe(0)
     await expect.poll(() => after[0]?.errors[0]).toMatchObject({ code: '57P01' })
     expect(await readdir(folder)).toEqual([])
+  })
+
+  it.runIf(process.platform === 'linux')('let a survivor take over the socket', async () => {
+    const port = await freePort()
+    const shared = ['--postgres-listen', `127.0.0.1:${port}`, '--postgres-share-port']
+    const old = await start('old', ...shared)
+    const newest = await start('newest', ...shared)
+    newest.child.kill('SIGKILL')
+    await logs(old, 'now leads here')
+    const { client, count } = await open(folder, port)
+    expect(await count()).toBe(4)
+    await client.end()
+    expect(await readdir(folder)).toHaveLength(2)
+    // Other users could not follow a symbolic link in /tmp.
+    expect((await lstat(join(folder, `.s.PGSQL.${port}`))).isSocket()).toBe(true)
   })
 
   it.skipIf(postgresBin === null)('send libpq to its next host while the node stops', async () => {
