@@ -1,5 +1,5 @@
 /** The archiver with real stores, in virtual time. It changes the process's AWS_* variables. */
-import { mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
@@ -228,3 +228,18 @@ it.each([false, true])(
     expect(archiver.view).toMatchObject(isAccepted ? CURRENT : troubled('newer'))
   },
 )
+
+it("signs for the region of AWS's variables, else of the profile, else for us-east-1", async () => {
+  const regions: unknown[] = []
+  bucket.refusal = (_, { authorization = '' }) => {
+    regions.push(authorization.split('/')[2])
+    return false
+  }
+  const read = async () => (await openStore(BUCKET, new AbortController().signal)).get('any')
+  await read()
+  await writeFile(String(process.env['AWS_CONFIG_FILE']), '[default]\nregion = eu-west-1\n')
+  await read()
+  vi.stubEnv('AWS_DEFAULT_REGION', 'sa-east-1')
+  await read()
+  expect(regions).toEqual(['us-east-1', 'eu-west-1', 'sa-east-1'])
+})

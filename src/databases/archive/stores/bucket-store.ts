@@ -26,10 +26,10 @@ type Permission = 'GetObject' | 'PutObject' | 'DeleteObject' | 'ListBucket'
 
 export async function openBucket(url: string, signal: AbortSignal): Promise<ObjectStore> {
   const file = keptPath(new URL(`./s3-client${extname(import.meta.url)}`, import.meta.url))
-  const { S3 } = (await import(pathToFileURL(file).href)) as typeof S3Module
+  const { S3, findRegion } = (await import(pathToFileURL(file).href)) as typeof S3Module
   const { env } = process
   const client = new S3({
-    region: env['AWS_REGION'] ?? env['AWS_DEFAULT_REGION'] ?? 'us-east-1',
+    region: await findRegion(),
     followRegionRedirects: true,
     // The client passes this on to its reader of keys, which otherwise reads each file only once.
     ...{ ignoreCache: true },
