@@ -63,6 +63,16 @@ export default {
       to: { pathNot: pure },
     },
     {
+      name: 'dependency-is-declared',
+      comment: "Move the package to `dependencies`, where a user's audit sees it.",
+      severity: 'error',
+      from: { path: '^src/' },
+      to: {
+        dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'],
+        dependencyTypesNot: ['type-only', 'type-import'],
+      },
+    },
+    {
       name: 'page-imports-types',
       comment:
         'The browser loads only the files of the page. Import nothing but types from others.',

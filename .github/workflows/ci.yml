@@ -26,7 +26,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - steps: test quiet calls newest-postgres
+          - steps: test quiet calls newest-postgres oldest-postgres
           - steps: check
           - { steps: long, shard: 1/3 }
           - { steps: long, shard: 2/3 }
@@ -44,6 +44,14 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: chown -R root .
       - run: .ci/run install ${{ matrix.steps }}
+
+  audit:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - uses: actions/checkout@v5
+      # The lock file has the versions that the bundle contains.
+      - run: npm audit --omit=dev
 
   laptop:
     name: ${{ matrix.system }}, Node ${{ matrix.node }}

@@ -1,11 +1,17 @@
 // Joins the command, the library and their packages into dist/bundle, which the package ships.
 // From 1,500 separate files, a node takes twice as long to start and 25 MB more memory: for
 // comments, for the records of each module, and for garbage from loading.
-import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { rolldown } from 'rolldown'
-import { SEPARATE_BUNDLES, UNBUNDLED_PACKAGES } from '../../dist/base/builds/build-files.js'
+import {
+  manifestOf,
+  SEPARATE_BUNDLES,
+  UNBUNDLED_PACKAGES,
+} from '../../dist/base/builds/build-files.js'
+import { BUNDLED_VERSIONS_FILE } from '../../dist/base/builds/bundled-packages.js'
+import { licensesOf } from './licenses.mjs'
 
 const dist = fileURLToPath(new URL('../../dist/', import.meta.url))
 const out = join(dist, 'bundle')
@@ -15,12 +21,19 @@ const out = join(dist, 'bundle')
  */
 const entries = { index: 'index.js', ...SEPARATE_BUNDLES }
 
-/** Reads the entries from their sources, because an earlier build may have replaced them. */
+/**
+ * Reads the entries from their sources, because an earlier build may have replaced them, and the
+ * other modules with the maps that lead to their sources.
+ */
 const entrySources = {
   name: 'entry-sources',
   async load(id) {
     const path = Object.values(entries).find((entry) => join(dist, entry) === id)
-    if (path === undefined) return null
+    if (path === undefined) {
+      if (!id.startsWith(dist)) return null
+      const [code, map] = await Promise.all([id, `${id}.map`].map((file) => readFile(file, 'utf8')))
+      return { code, map }
+    }
     const source = await readFile(join(dist, '../src', path.replace(/js$/, 'ts')), 'utf8')
     return { code: source.replace(/('\.[^'\n]+)\.ts'/g, "$1.js'"), moduleType: 'ts' }
   },
@@ -32,7 +45,8 @@ const ownPlaces = {
   transform(code, id) {
     if (!id.startsWith(dist) || !code.includes('import.meta.url')) return null
     const place = relative(out, id).split(sep).join('/')
-    return code.replaceAll('import.meta.url', `new URL('${place}', import.meta.url).href`)
+    const url = `new URL('${place}', import.meta.url).href`
+    return { code: code.replaceAll('import.meta.url', url), map: null }
   },
 }
 
@@ -61,24 +75,19 @@ function inAscii({ code, fileName }) {
   )
 }
 
-/** Returns the licenses of the packages that these modules belong to. */
-async function licensesOf(moduleIds) {
-  const packages = new Set(
-    moduleIds.flatMap((id) => /^.*[\\/]node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(id) ?? []),
+/** Returns the folders of the packages that these modules belong to. */
+function packagesOf(moduleIds) {
+  const folders = moduleIds.flatMap(
+    (id) => /^.*[\\/]node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(id) ?? [],
   )
-  const texts = await Promise.all(
-    [...packages].sort().map(async (folder) => {
-      const { name, version, license } = JSON.parse(
-        await readFile(join(folder, 'package.json'), 'utf8'),
-      )
-      const files = (await readdir(folder)).filter((file) =>
-        /^(licen[cs]e|copying|notice)/i.test(file),
-      )
-      const bodies = await Promise.all(files.map((file) => readFile(join(folder, file), 'utf8')))
-      return [`${name} ${version} (${license})`, ...bodies.map((body) => body.trim())].join('\n\n')
-    }),
-  )
-  return `${texts.join(`\n\n${'-'.repeat(80)}\n\n`)}\n`
+  return [...new Set(folders)].sort()
+}
+
+function versionsOf(folders) {
+  const versions = {}
+  for (const { name, version } of folders.map(manifestOf))
+    versions[name] = [...new Set([...(versions[name] ?? []), version])]
+  return `${JSON.stringify(versions, null, 2)}\n`
 }
 
 /**
@@ -93,9 +102,10 @@ const preloading = {
     if (!id.startsWith(dist) || path.startsWith('cli/')) return null
     const imports = new Set(code.match(/\bimport\((['"])[^'"]+\1\)/g))
     if (imports.size === 0) return null
-    return `${code}
+    const registration = `
 import { preloads } from ${JSON.stringify(join(dist, 'base/builds/preloads.js'))}
 preloads.set('${path}', () => Promise.all([${[...imports].join(', ')}]))`
+    return { code: code + registration, map: null }
   },
 }
 
@@ -111,6 +121,10 @@ async function bundle(paths, plugins = []) {
   })
   const { output } = await program.generate({
     format: 'esm',
+    dir: out,
+    sourcemap: true,
+    // A stack trace needs only files and lines.
+    sourcemapExcludeSources: true,
     chunkFileNames: '[name]-[hash].js',
     comments: { legal: false, annotation: false, jsdoc: false },
   })
@@ -127,9 +141,14 @@ for (const [name, path] of Object.entries(entries)) {
   const toDist = '../'.repeat(path.split('/').length - 1) || './'
   await writeFile(join(dist, path), `export * from '${toDist}bundle/${name}.js'\n`)
 }
+const [chunks, maps] = ['chunk', 'asset'].map((kind) =>
+  programs.flat().filter(({ type }) => type === kind),
+)
+const packages = packagesOf(chunks.flatMap(({ modules }) => Object.keys(modules)))
+await writeFile(join(out, 'LICENSES.txt'), await licensesOf(packages))
+await writeFile(join(dist, '..', BUNDLED_VERSIONS_FILE), versionsOf(packages))
+for (const { fileName, source } of maps) await writeFile(join(out, fileName), source)
 // Write main.js last: commands take it as the sign of a whole bundle.
 const isMain = ({ fileName }) => Number(fileName === 'main.js')
-const output = programs.flat().sort((a, b) => isMain(a) - isMain(b))
-for (const chunk of output) await writeFile(join(out, chunk.fileName), inAscii(chunk))
-const moduleIds = output.flatMap(({ modules = {} }) => Object.keys(modules))
-await writeFile(join(out, 'LICENSES.txt'), await licensesOf(moduleIds))
+for (const chunk of chunks.sort((a, b) => isMain(a) - isMain(b)))
+  await writeFile(join(out, chunk.fileName), inAscii(chunk))

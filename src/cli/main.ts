@@ -15,11 +15,19 @@ export async function main(argv: readonly string[]): Promise<void> {
   const copy = await copyFor(args)
   if (copy === null) return await runHere(args)
   const entry = pathToFileURL(`${copy}/dist/bundle/main.js`).href
-  await ((await import(entry)) as { readonly runHere: typeof runHere }).runHere(args)
+  const { installedAt } = await import('../base/builds/kept-build.ts')
+  await ((await import(entry)) as { readonly runHere: typeof runHere }).runHere(args, installedAt())
 }
 
-/** Runs a command with the code next to this file. */
-export async function runHere(args: readonly string[]): Promise<void> {
+/**
+ * Runs a command with the code next to this file.
+ * @param origin the installation, if this file is in a copy of it
+ */
+export async function runHere(
+  args: readonly string[],
+  origin: string | null = null,
+): Promise<void> {
+  if (origin !== null) (await import('../base/builds/kept-build.ts')).runsFromCopyOf(origin)
   const [{ exitProcess }, { processContext }, { run }] = await Promise.all([
     import('../base/process/abandoned-work.ts'),
     import('./context.ts'),

@@ -3,6 +3,7 @@
  * of the build. The node itself shares classes such as `MeshError` with the program and cannot run
  * from that copy, so it loads now what it would otherwise load on demand.
  */
+import { logUnusedPackages } from '../base/builds/bundled-packages.ts'
 import { keepBuild, warnUnlessKept } from '../base/builds/kept-build.ts'
 import { preloads } from '../base/builds/preloads.ts'
 import type { Log } from '../base/log.ts'
@@ -15,6 +16,7 @@ export async function startWithKeptBuild(
   log: Log,
   start: () => Promise<OperatedNode>,
 ): Promise<OperatedNode> {
+  logUnusedPackages(log)
   if (keepBuild(options.dataDir) === null) {
     warnUnlessKept(log)
     return await start()

@@ -62,7 +62,7 @@ function filesAt(source: string, path: string): BuildFile[] {
   if (!status.isDirectory())
     return [{ source, path, sizeBytes: status.size, version: `${status.ino}:${status.mtimeMs}` }]
   return readdirSync(source)
-    .filter((name) => !neverLoaded.test(name))
+    .filter((name) => (path === 'dist/bundle' ? !name.endsWith('.ts') : !neverLoaded.test(name)))
     .flatMap((name) => filesAt(`${source}/${name}`, `${path}/${name}`))
 }
 
@@ -92,15 +92,24 @@ function packageFiles(
 }
 
 /** Returns null for a package that is not installed, such as the binary for another system. */
-function findPackage(name: string, dependent: string): string | null {
+export function findPackage(name: string, dependent: string): string | null {
   const folders = createRequire(join(dependent, 'package.json')).resolve.paths(name) ?? []
   const found = folders.find((folder) => existsSync(join(folder, name, 'package.json')))
   return found === undefined ? null : realpathSync(join(found, name))
 }
 
-function dependenciesOf(folder: string): string[] {
-  const { dependencies, optionalDependencies } = JSON.parse(
-    readFileSync(join(folder, 'package.json'), 'utf8'),
-  ) as Readonly<Record<string, object | undefined>>
+interface Manifest {
+  readonly name: string
+  readonly version: string
+  readonly dependencies?: object
+  readonly optionalDependencies?: object
+}
+
+export function manifestOf(folder: string): Manifest {
+  return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Manifest
+}
+
+export function dependenciesOf(folder: string): string[] {
+  const { dependencies, optionalDependencies } = manifestOf(folder)
   return Object.keys({ ...dependencies, ...optionalDependencies })
 }

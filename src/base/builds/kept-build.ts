@@ -15,6 +15,7 @@ const isBuilt =
   import.meta.url.endsWith('/dist/base/builds/kept-build.js') &&
   existsSync(join(installation, 'dist/bundle/main.js'))
 
+let origin = installation
 let copy: string | null = null
 let problems: string[] = []
 
@@ -52,6 +53,16 @@ export function warnUnlessKept(log: Pick<Log, 'warn'>): void {
     { nextStep: 'Set XDG_STATE_HOME to a folder of this user with 400 MB free, and restart.' },
     `The node cannot keep a copy of its build, so stop it before you install another: ${problems.join('; ')}`,
   )
+}
+
+/** Tells the code in a copy where it was copied from. */
+export function runsFromCopyOf(folder: string): void {
+  origin = folder
+}
+
+/** Returns the folder in which the package is installed; null if this is no build. */
+export function installedAt(): string | null {
+  return isBuilt ? origin : null
 }
 
 /** Returns the path of a file of this package, in the copy if there is one. */

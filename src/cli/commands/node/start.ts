@@ -154,6 +154,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     { logFileOf, readyMessage, startFileOf },
     { serviceManager },
     { warnUnlessKept },
+    { logUnusedPackages },
     { stopWithSupervisor },
     { processRestarter },
     { NextStart },
@@ -168,6 +169,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     import('../../node-process/start-file.ts'),
     import('../../../base/process/service-manager.ts'),
     import('../../../base/builds/kept-build.ts'),
+    import('../../../base/builds/bundled-packages.ts'),
     import('../../node-process/replace-process.ts'),
     import('../../node-process/restarter.ts'),
     import('../../../node/restarts/next-start.ts'),
@@ -189,6 +191,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
   })
   for (const note of notes) log.info({}, note)
   warnUnlessKept(log)
+  logUnusedPackages(log)
   stopWithSupervisor()
   collectBuffersEarly()
   boundHeapGrowth()

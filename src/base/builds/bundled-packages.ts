@@ -1,0 +1,75 @@
+/**
+ * Compares the installed packages with those in the bundle. An override or `npm audit fix` changes
+ * only the installed ones, so it would silence an audit while the old code runs.
+ */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { errorMessage } from '../errors.ts'
+import type { Log } from '../log.ts'
+import { dependenciesOf, findPackage, manifestOf } from './build-files.ts'
+import { installedAt } from './kept-build.ts'
+
+/** The build writes the versions of each bundled package there. */
+export const BUNDLED_VERSIONS_FILE = 'dist/bundle/packages.json'
+
+export interface PackagesNotice {
+  readonly level: 'info' | 'warn'
+  readonly text: string
+  readonly nextStep: string
+}
+
+interface UnusedPackage {
+  readonly name: string
+  readonly installed: string
+  readonly bundled: readonly string[]
+  /** The package pins these, so only an override changes them. Others drift with each release. */
+  readonly isDirect: boolean
+}
+
+export function logUnusedPackages(log: Pick<Log, 'info' | 'warn'>): void {
+  const notice = unusedPackagesNotice()
+  if (notice !== null) log[notice.level]({ nextStep: notice.nextStep }, notice.text)
+}
+
+/** Names the installed packages that differ from the bundled ones; null if none does. */
+export function unusedPackagesNotice(root = installedAt()): PackagesNotice | null {
+  try {
+    const unused = root === null ? [] : findUnusedPackages(root)
+    if (unused.length === 0) return null
+    const texts = unused.map(
+      ({ name, installed, bundled }) => `${name} ${bundled.join(' and ')}, not ${installed}`,
+    )
+    return {
+      level: unused.some(({ isDirect }) => isDirect) ? 'warn' : 'info',
+      text: `The node runs its bundled packages, not the installed ones: ${[...new Set(texts)].join('; ')}.`,
+      nextStep: 'If you need the installed versions, build the package with them: see SECURITY.md.',
+    }
+  } catch (error) {
+    return {
+      level: 'warn',
+      text: `The installed packages cannot be compared with the bundled ones: ${errorMessage(error)}`,
+      nextStep: 'Let the installation finish, or repeat it.',
+    }
+  }
+}
+
+/** Lists the installed packages in whose place another version runs. */
+function findUnusedPackages(root: string): UnusedPackage[] {
+  const text = readFileSync(join(root, BUNDLED_VERSIONS_FILE), 'utf8')
+  const versions = new Map(Object.entries(JSON.parse(text) as Record<string, string[]>))
+  const foldersBelow = (folder: string): string[] =>
+    dependenciesOf(folder).flatMap((name) => findPackage(name, folder) ?? [])
+  const direct = new Set(foldersBelow(root))
+  const folders = new Set(direct)
+  const unused: UnusedPackage[] = []
+  // The loop also visits the folders that it adds.
+  for (const folder of folders) {
+    const { name, version: installed } = manifestOf(folder)
+    const bundled = versions.get(name)
+    if (bundled === undefined) continue
+    if (!bundled.includes(installed))
+      unused.push({ name, installed, bundled, isDirect: direct.has(folder) })
+    for (const below of foldersBelow(folder)) folders.add(below)
+  }
+  return unused
+}
