@@ -60,6 +60,8 @@ function nearestOf(family: string, action: string): string | null {
 
 function nearestCommand(name: string): string | null {
   const harmless = commandNames.filter((known) => !destructiveNames.includes(known))
+  const [only, ...others] = harmless.filter((known) => known.endsWith(`:${name}`))
+  if (only !== undefined && others.length === 0) return only
   const nearest = nearestName(name, [...harmless, ...families, ...destructiveNames])
   return nearest === null ? null : unlessRisky(name, nearest)
 }

@@ -133,24 +133,33 @@ function startError(
   lines: readonly string[],
 ): MeshError {
   const details = { exitCode, log: logFile }
-  if (lines.some((line) => line.startsWith('error: ') && line.endsWith('(ERR_DATA_DIR_LOCKED)')))
-    return new MeshError(
-      'ERR_DATA_DIR_LOCKED',
-      'another command started a node on this data folder at the same time',
-      { details: { log: logFile } },
-    )
+  const lastAfter = (label: string): string | undefined =>
+    lines.findLast((line) => line.startsWith(label))?.slice(label.length)
+  const [refusal, nextStep = `Read ${logFile}.`] = ['error: ', 'next: '].map(lastAfter)
+  if (refusal?.endsWith('(ERR_DATA_DIR_LOCKED)') === true)
+    return new MeshError('ERR_DATA_DIR_LOCKED', 'a node already runs on this data folder', {
+      details: { log: logFile },
+    })
+  // The node names its reason in one line, which ends with the code.
+  if (refusal !== undefined && /\(ERR_\w+\)$/.test(refusal))
+    return new MeshError('ERR_START_FAILED', `the node did not start: ${refusal}`, {
+      nextStep,
+      details,
+    })
   const how =
     exitCode === null ? `ended by ${signalCode ?? 'a signal'}` : `exited with code ${exitCode}`
-  const findings = lines.filter((line) => !line.startsWith('next: '))
+  const findings = lines.filter((line) => !line.startsWith('next: ')).map(messageOf)
   const shown =
     findings.length === 0
       ? ''
       : `; its log ends with:\n${findings.map((line) => `  ${line}`).join('\n')}\n `
-  const next = lines.findLast((line) => line.startsWith('next: '))?.slice('next: '.length)
-  return new MeshError('ERR_START_FAILED', `the node ${how}${shown}`, {
-    nextStep: next ?? `Read ${logFile}.`,
-    details,
-  })
+  return new MeshError('ERR_START_FAILED', `the node ${how}${shown}`, { nextStep, details })
+}
+
+/** Returns the message of a JSON line of the log, and any other line as it is. */
+function messageOf(line: string): string {
+  const message = /^\{"level":.*"msg":("(?:[^"\\]|\\.)*")\}$/.exec(line)?.[1]
+  return message === undefined ? line : (JSON.parse(message) as string)
 }
 
 /** Returns the last lines of a file, starting no earlier than the byte offset `from`. */

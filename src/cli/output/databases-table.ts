@@ -3,6 +3,7 @@ import type { TextOutput } from '../context.ts'
 import { visible } from './display-width.ts'
 import { counted } from './format.ts'
 import { withPeer } from './servers-text.ts'
+import { copyKind } from './state-text.ts'
 import { drawTable } from './table.ts'
 
 const differencesShown = 3
@@ -14,7 +15,7 @@ export function databasesTable(databases: readonly DatabaseView[], output: TextO
     copies.map(({ node, isLocal, isListed, beside, role, engine, ready }, index) => [
       index === 0 ? name : '',
       isLocal ? `${node} (local)` : withPeer(node, beside),
-      role,
+      copies.length === 1 ? copyKind({ role, engine }) : role,
       engine,
       ready ? output.style('green', 'yes') : output.style('yellow', 'no'),
       isLocal || (isListed === true && index === 0) ? (path ?? '–') : '–',

@@ -52,6 +52,20 @@ export function withRole({
   return role === 'primary' ? `${name} (${citus ?? role})` : name
 }
 
+/** Files and folders that follow no other copy only refuse writes: they are no replica of anything. */
+export function copyKind({
+  role,
+  engine,
+  replication,
+}: {
+  readonly role: string
+  readonly engine: string
+  readonly replication?: { readonly part: string } | undefined
+}): string {
+  const followsNothing = engine === 'duckdb' && replication?.part !== 'follower'
+  return role === 'replica' && followsNothing ? 'read-only' : role
+}
+
 /** Lists the databases of a member, and marks its primaries and former primaries. */
 export function databaseTexts(member: MemberView, members: readonly MemberView[]): string[] {
   return member.record.databases.map((offer) => {

@@ -5,6 +5,7 @@ import type { PostgresEngine, PostgresOptions } from './engine-options.ts'
 import { resolveServers } from './list/resolve-servers.ts'
 import { Engine } from './postgres-engine.ts'
 import { ServerList } from './server-list.ts'
+import { urlWarnings } from './target/url-warnings.ts'
 
 /**
  * Opens the engine even when the server does not answer yet: it is then not ready, and goes on
@@ -52,22 +53,8 @@ export async function openUrl(
 /** Parses the URL, and warns of parameters that do less than they seem to. */
 function targetOf(options: PostgresOptions): ConnectionTarget {
   const target = parseConnectionTarget(options.database, options.url)
-  for (const name of target.unknown)
-    options.log.warn(
-      { database: options.database },
-      `The URL of ${options.database} has the parameter ${shownName(name)}, which has no effect. Check its spelling against docs/guides/postgresql.md.`,
-    )
-  if (target.parameters['sslmode'] === 'require' && target.parameters['sslrootcert'] === undefined)
-    options.log.warn(
-      { database: options.database },
-      `The connection to the server of ${options.database} is encrypted, but sslmode=require does not check who the server is. Use sslmode=verify-full over a network.`,
-    )
-  const { sslmode, sslrootcert = 'system' } = target.parameters
-  if (sslrootcert !== 'system' && [undefined, 'allow', 'prefer'].includes(sslmode))
-    options.log.warn(
-      { database: options.database },
-      `The URL of ${options.database} has sslrootcert, which counts only with sslmode=require or stronger. Add sslmode=verify-full.`,
-    )
+  for (const warning of urlWarnings(options.database, target))
+    options.log.warn({ database: options.database }, warning)
   return target
 }
 
@@ -90,9 +77,4 @@ async function openEngine(
       : `Database ${options.database} waits for its server ${target.shown}${engine.failure === null ? '' : `: ${engine.failure}`}.`,
   )
   return engine
-}
-
-/** Hides an unusual name: a password with a ? in it would end up as one. */
-function shownName(name: string): string {
-  return /^[a-z_]{1,40}$/i.test(name) ? name : 'with an unusual name'
 }

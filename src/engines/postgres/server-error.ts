@@ -42,6 +42,8 @@ const CONNECTION_LOST = new Set([
 /** The error of `pg` and of `ServerSession` for a query on a connection that had already closed. */
 const NEVER_SENT = /is not queryable$/
 const TOO_MANY = new Set(['53300', '53400'])
+/** A wrong role or password, a missing database or right, or no free connection. */
+const LOGIN_REFUSED = /^(?:28...|3D000|42501|53300)$/
 
 /** Whether the error means that the server is unavailable, whatever the statement was. */
 export function isConnectionLost(error: unknown): boolean {
@@ -61,9 +63,10 @@ export function unreachableError(
   { failure, cause }: { readonly failure: string | null; readonly cause: unknown },
 ): MeshError {
   const sqlState = codeOf(cause)
+  const fault = LOGIN_REFUSED.test(sqlState) ? "refuses the node's login" : 'does not answer'
   return new MeshError(
     'ERR_NOT_SERVING',
-    `The database server of ${database} does not answer${failure === null ? '' : `: ${failure}`}.`,
+    `The database server of ${database} ${fault}${failure === null ? '' : `: ${failure}`}.`,
     {
       details: { database, started: 'no', ...(sqlState === '' ? {} : { sqlState }) },
       ...refusalStepFor(cause),

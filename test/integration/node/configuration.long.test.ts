@@ -144,11 +144,11 @@ describe('a node in the background', () => {
 })
 
 describe('a background node whose HTTP port is taken', () => {
-  it('is reported as failed with the end of its log, and leaves no configuration file', async () => {
+  it('is reported as failed with its reason alone, and leaves no configuration file', async () => {
     const { code, stdout, stderr } = await portless
     expect([code, stdout]).toEqual([3, ''])
     expect(stderr).toMatch(
-      /^error: the node exited with code 2; its log ends with:\n[\s\S]*\(ERR_PORT_BUSY\)\n[\s\S]*\(ERR_START_FAILED\)\nnext: /,
+      /^error: the node did not start: [^{\n]*\(ERR_PORT_BUSY\) \(ERR_START_FAILED\)\nnext: /,
     )
     await expect(stat(join(mesh.folder, 'portless/reedbase.yaml'))).rejects.toMatchObject({
       code: 'ENOENT',
@@ -181,7 +181,7 @@ describe('a running node', () => {
   it('adds a database that all nodes can query', async () => {
     expect(await rdb('db:register', 'orders', join(mesh.folder, 'orders'))).toMatchObject({
       code: 0,
-      stdout: expect.stringContaining('back1 serves orders (replica, duckdb)') as string,
+      stdout: expect.stringContaining('back1 serves orders (read-only, duckdb)') as string,
     })
     await until('front1 to know of orders', async () =>
       (await servedBy(other, 'orders')).includes('back1'),

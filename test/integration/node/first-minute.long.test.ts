@@ -65,13 +65,15 @@ it('gets the first answer of a second node with three commands', async () => {
 it('says why a database does not answer, at the start and in the status', async () => {
   const cwd = await createData('here')
   // No server has its socket in this folder.
-  const url = `postgres://mesh@/users?host=${folder}`
+  const url = `postgres://mesh@/users?host=${folder}&server=all`
   const started = await type(`rdb start ./sales --db 'users=${url}' --background 2>&1`, cwd)
   const status = await type('rdb status', cwd)
   await stop([nameIn(started)], cwd)
   expect(started).toMatch(
     /^warning: users: The database server of users does not answer: .*\n {2}next: /m,
   )
+  expect(started).toMatch(/^warning: .* server, which has no effect\. Did you mean servers\?$/m)
+  expect(status).toContain('sales (read-only, duckdb)')
   expect(status).toMatch(/users: The database server of users does not answer: .*\. Start the /)
 })
 

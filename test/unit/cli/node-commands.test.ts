@@ -583,7 +583,7 @@ describe('status', () => {
       [
         'Name:       local1, alive',
         'Members:    3 alive, 1 failed',
-        'Databases:  users (primary, duckdb), orders (replica, duckdb, not ready)',
+        'Databases:  users (primary, duckdb), orders (read-only, duckdb, not ready)',
         'Load:       CPU 85%, memory 40%, 1 in flight, overloaded',
         'Quorum:     yes, 3 of 4 members here, 3 needed',
         'Health:     good (0 of 8)',

@@ -116,6 +116,7 @@ describe('rdb', () => {
     ['--no-color tokens', '"tokens"; choose tokens:add, tokens:list or tokens:remove'],
     ['db:routing', '"db:routing"; choose db:routing:config'],
     ['help lease', '"lease"; choose lease:run or lease:list'],
+    ['query', '"query"; did you mean db:query?'],
     ['leas', '"leas"; did you mean lease:run or lease:list?'],
     ['lease runn --wait 2s', '"lease runn"; did you mean lease:run?'],
     ['lease:lsit', '"lease:lsit"; did you mean lease:list?'],

@@ -1,6 +1,11 @@
 /** `rdb start --background`: starts a node that outlives the command. */
+import { unusedPackagesNotice } from '../../../base/builds/bundled-packages.ts'
 import { MeshError } from '../../../base/errors.ts'
-import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
+import {
+  isUrl,
+  parseConnectionTarget,
+} from '../../../engines/postgres/connections/connection-target.ts'
+import { urlWarnings } from '../../../engines/postgres/target/url-warnings.ts'
 import { checkFileOwners } from '../../../databases/local/configured-files.ts'
 import { inspectDatabasePath } from '../../../engines/duckdb/database-path.ts'
 import { loadNodeConfiguration } from '../../../node/config/options.ts'
@@ -35,7 +40,18 @@ export async function startBackground(
   for (const note of notes) await stderr.write(`${note}.\n`)
   await interruptible(context, async (signal) => {
     const node = new LocalNode(context, dataDir, signal)
-    await startInBackground(node, { args: argsOf(flags, { withSecrets: true }), env, cwd }, context)
+    const args = argsOf(flags, { withSecrets: true })
+    await startInBackground(node, { args, env, cwd }, context)
+    const packages = unusedPackagesNotice()
+    // The node has logged these, but its log is a file.
+    for (const { name, path } of options.databases)
+      if (isUrl(path))
+        for (const warning of urlWarnings(name, parseConnectionTarget(name, path)))
+          await stderr.write(`warning: ${warning}\n`)
+    if (packages !== null)
+      await stderr.write(
+        `${packages.level === 'warn' ? 'warning' : 'note'}: ${packages.text}\n  next: ${packages.nextStep}\n`,
+      )
     const followed = options.databases.filter(({ follow }) => follow !== undefined)
     // A terminal has one line for the progress.
     const remarks = await Promise.all(
@@ -56,10 +72,12 @@ export async function startBackground(
       )
     if (isJson) return await stdout.write(jsonText(status))
     const { name, http, pid } = status
+    const isUp = (name: string): boolean =>
+      status.listedServers?.some(({ database, ready }) => database === name && ready) === true
     const served = own
       .filter(({ ready, problem }) => ready || !problem)
       .map((database) => database.name)
-      .concat(listedDatabases(status.listedServers))
+      .concat(listedDatabases(status.listedServers?.filter(({ database }) => isUp(database))))
     const what = served.length === 0 ? 'runs' : `serves ${listed(served, databasesShown)}`
     await stdout.write(
       `${name} ${what} in the background (process ${pid}, log ${dataDir}/${nodeLogName}).\n${http === null ? '' : `Dashboard: ${http}\n`}`,

@@ -15,7 +15,7 @@ import {
 import { formatDuration } from '../../../base/duration-text.ts'
 import { activityText } from '../../output/replication-text.ts'
 import { listedDatabases, serverProblems } from '../../output/servers-text.ts'
-import { drillMark } from '../../output/state-text.ts'
+import { copyKind, drillMark } from '../../output/state-text.ts'
 import { drawFields } from '../../output/table.ts'
 import { recoveryNote } from '../../../mesh/load/core/overload-text.ts'
 import { archiveText } from '../../../databases/archive/archive-text.ts'
@@ -44,10 +44,10 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     .filter(([, count]) => count > 0)
     .map(([memberState, count]) => `${count} ${memberState}`)
   const databases = status.databases.map((database) => {
-    const { role, engine, ready, lagMs, replication } = database
+    const { engine, ready, lagMs, replication } = database
     const lag = typeof lagMs === 'number' ? `, ${formatDuration(lagMs)} behind` : ''
     const activity = replication ? `, ${activityText(replication)}` : ''
-    return `${database.name} (${role}, ${engine}${ready ? '' : ', not ready'}${activity}${lag})`
+    return `${database.name} (${copyKind(database)}, ${engine}${ready ? '' : ', not ready'}${activity}${lag})`
   })
   databases.push(...listedDatabases(status.listedServers))
   const copies = status.databases.map((copy) => ({
