@@ -2,6 +2,7 @@
 // libraries choose their native part by the platform, so this misleads only the project's own code.
 const fs = process.getBuiltinModule('node:fs')
 const { basename, dirname } = process.getBuiltinModule('node:path')
+const { getCallSites } = process.getBuiltinModule('node:util')
 const { existsSync, readdirSync } = fs
 
 const LINUX_ONLY = /^\/(proc|sys|dev\/(full|shm))(\/|$)/
@@ -12,7 +13,7 @@ const FOLDER_BYTES_MAX = 4096
 
 /** Whether the caller of the calling function is the project's own code. */
 function isOwnCaller() {
-  const [, , caller] = process.getBuiltinModule('node:util').getCallSites(3)
+  const [, , caller] = getCallSites(3)
   return !/^node:|node_modules|systeminformation/.test(caller?.scriptName ?? 'node:')
 }
 

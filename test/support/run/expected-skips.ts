@@ -8,7 +8,7 @@ const EXPECTED: ReadonlyArray<readonly [name: RegExp, reason: string]> = [
 
 /** @param name the file and the full name of a test */
 export function expectedSkip(name: string): string | undefined {
-  // The step newest-postgres names its server, and may skip nothing.
+  // The steps with the newest and the oldest PostgreSQL name their server, and may skip nothing.
   if (process.env['PG_BIN'] !== undefined) return undefined
   return EXPECTED.find(([pattern]) => pattern.test(name))?.[1]
 }
