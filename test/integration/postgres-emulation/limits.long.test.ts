@@ -5,7 +5,7 @@ import { Session } from '../../conformance/dialect/session.ts'
 import { shopUrlAt } from '../../support/processes/followed-shop.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
 
-const IDLE_MS = 3_000
+const IDLE_MS = 8_000
 let mesh: TestMesh
 let primary: NodeProcess
 let other: NodeProcess

@@ -138,15 +138,11 @@ describe.skipIf(postgresBin === null)('balancing', () => {
           await writer.query(sql)
         }
         count++
-        await until(
-          'a read at the replica',
-          async () => {
-            const { port, n } = await read()
-            expect(n).toBe(count)
-            return port === replica.port
-          },
-          10_000,
-        )
+        await until('a read at the replica', async () => {
+          const { port, n } = await read()
+          expect(n).toBe(count)
+          return port === replica.port
+        })
       }
   }
 
@@ -217,7 +213,7 @@ describe.skipIf(postgresBin === null)('balancing', () => {
     const { isMoved } = await openAt('list')
     expect(await isMoved(`${PORT}, hidden()`)).toBe(false)
     await primary.sql('ALTER TABLE drafts SET LOGGED')
-    await until('its return', () => isMoved(`${PORT}, hidden()`), 20_000)
+    await until('its return', () => isMoved(`${PORT}, hidden()`))
   })
 
   describe.each(['BEGIN', 'BEGIN READ ONLY'])('after %s', (begin) => {
@@ -319,9 +315,9 @@ describe.skipIf(postgresBin === null)('balancing', () => {
 
   it.each([
     ['on', '40001'],
-    ['off', null],
+    ['off', '57014'],
   ])(
-    'with feedback and vacuum_truncate = %s, VACUUM ends an export with %s',
+    'with feedback and vacuum_truncate = %s, an export that is cancelled after VACUUM gets %s',
     async (value, code) => {
       const table = `export_${value}`
       await primary.sql(
@@ -338,14 +334,15 @@ describe.skipIf(postgresBin === null)('balancing', () => {
       }
       await flush()
       const reader = await connect(replica.port)
-      const exported = reader.query(`SELECT pg_sleep(3) FROM ${table}`).then(
+      const exported = reader.query(`SELECT pg_sleep(300) FROM ${table}`).then(
         () => null,
         (error: pg.DatabaseError) => error.code,
       )
-      const sleeping = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-      await expect.poll(() => replica.sql(sleeping)).toBe('1')
+      const sleeping = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+      await expect.poll(() => replica.sql(`SELECT count(*) ${sleeping}`)).toBe('1')
       await primary.sql(`VACUUM ${table}`)
       await flush()
+      await replica.sql(`SELECT pg_cancel_backend(pid) ${sleeping}`)
       expect(await exported).toBe(code)
     },
   )
