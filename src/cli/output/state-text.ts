@@ -52,7 +52,7 @@ export function withRole({
   return role === 'primary' ? `${name} (${citus ?? role})` : name
 }
 
-/** Files and folders that follow no other copy only refuse writes: they are no replica of anything. */
+/** A file or folder that follows no other copy is no replica: it only refuses writes. */
 export function copyKind({
   role,
   engine,

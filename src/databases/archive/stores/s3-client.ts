@@ -10,7 +10,7 @@ import {
 
 export { S3 } from '@aws-sdk/client-s3'
 
-/** Finds the region in AWS's variables or profile. Unlike the client, it asks no metadata service. */
+/** Reads the region from AWS's variables or profile. The client would also ask the network. */
 export function findRegion(): Promise<string> {
   return loadConfig(
     {
