@@ -50,7 +50,11 @@ export class UnixSocket {
   async open(server: Server, isShared: boolean): Promise<void> {
     await checkSocketFolder(this.#folder)
     const isOfNode = (await this.#holder()) !== null
-    if ((await isListening(this.path)) && !(isShared && isOfNode))
+    // A socket to which the node may not connect can be in use, too.
+    const isFree =
+      (await inodeOf(this.path)) === null ||
+      (await connectOnce({ path: this.path }, PROBE_MS)) === 'refused'
+    if (!isFree && !(isShared && isOfNode))
       throw new MeshError('ERR_PORT_BUSY', `another program listens at ${this.path}`, {
         nextStep: 'Stop that program, or choose another folder with --postgres-socket-dir.',
       })

@@ -1,7 +1,7 @@
 /** Nodes that share a port, and the Unix socket. */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { lstat, mkdir, readdir, stat, writeFile } from 'node:fs/promises'
+import { chmod, lstat, mkdir, readdir, stat, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -129,10 +129,11 @@ describe('the listeners for PostgreSQL clients', () => {
     expect(await readdir(folder)).toHaveLength(2)
   })
 
-  it("leave another program's socket alone", async () => {
+  it.each([0o777, 0])("leave another program's socket of mode %d alone", async (mode) => {
     const other = createServer((socket) => socket.destroy()).listen(join(folder, '.s.PGSQL.7432'))
     onTestFinished(() => void other.close())
     await once(other, 'listening')
+    await chmod(join(folder, '.s.PGSQL.7432'), mode)
     const node = await launch('one', '--postgres-listen', 'off')
     await node.exited
     expect(await node.log()).toContain('another program listens at')
