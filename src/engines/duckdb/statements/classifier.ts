@@ -360,7 +360,8 @@ export class StatementClassifier implements Classifier {
     return {
       access: changesRows || (await this.#areWriting(functions, 0)) ? 'write' : 'read',
       tables: tables.slice(0, TABLES_MAX),
-      references,
+      // A PIVOT groups by the columns that it does not name.
+      references: isPivot ? { ...references, columns: undefined } : references,
       yieldsOneRow: yieldsOneRow && !isPivot,
       lookup: isPivot ? undefined : lookup,
       isPivot,

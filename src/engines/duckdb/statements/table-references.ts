@@ -16,7 +16,7 @@ export interface TableReferences {
   /** Whether the name of a table is computed while the statement runs. */
   readonly computesName: boolean
   /** The names in references to columns, in lower case. Absent if it may read other columns. */
-  readonly columns?: ReadonlySet<string>
+  readonly columns?: ReadonlySet<string> | undefined
 }
 
 type Node = Readonly<Record<string, unknown>>

@@ -18,7 +18,8 @@ const WRITTEN: ReadonlyArray<readonly [type: RegExp, example: string]> = [
   [/^TIME/, '13:05:07'],
   [/^(?:\w*INT|DOUBLE|FLOAT|DECIMAL)/, '12'],
 ]
-const CASTABLE = /^(?:[-+]?[\d.]+(?:e[-+]?\d+)?|\d{4}-\d\d?-\d\d?(?:[ T][\d:.]+.*)?)$/i
+const CASTABLE =
+  /^(?:[-+]?[\d.]+(?:e[-+]?\d+)?|\d{4}[-/]\d\d?[-/]\d\d?(?:[ T][\d:.]+.*)?|\d\d?:\d\d[\d:.]*)$/i
 
 export function exampleOfType(type: string): string[] {
   return (
@@ -30,23 +31,28 @@ export function exampleOfType(type: string): string[] {
 
 export function otherSpelling(
   how: TextUse['how'],
-  { change }: Origin,
+  { change, edits }: Origin,
   { values, hasDates, mixed }: Cells,
   { whole, pieces }: Others,
 ): Pair | null {
   const [first] = values
-  if (mixed !== null || first === undefined || change === 'other') return mixed
-  if (how === 'cast')
-    return change === undefined && !CASTABLE.test(first)
-      ? [first, hasDates ? '2019-09-28' : '1200.5']
-      : null
-  const around = { start: '#%', part: '%#%', none: '#' }[change ?? 'none']
+  if (mixed !== null || first === undefined) return mixed
+  const isKnown = change === undefined || edits !== undefined
+  const texts = values.map((value) => (edits ?? []).reduce((text, edit) => edit(text), value))
+  if (how === 'cast') {
+    const unread = isKnown
+      ? values.find((_, at) => !CASTABLE.test(texts[at]?.trim() ?? ''))
+      : undefined
+    return unread === undefined ? null : [unread, hasDates ? '2019-09-28' : '1200.5']
+  }
+  if (!isKnown && change === 'other') return null
+  const around = isKnown ? '#' : change === 'start' ? '#%' : '%#%'
   const isExact = how !== 'pattern' && change === undefined
   const patterns = [
     ...(isExact ? [] : whole.map((text) => [text, around.split('#').join(text)] as const)),
     ...pieces.map((text) => [text, `%${text}%`] as const),
   ]
-  const [misfit] = patterns.find(([, pattern]) => !fitsPattern(values, pattern, hasDates)) ?? []
+  const [misfit] = patterns.find(([, pattern]) => !fitsPattern(texts, pattern, hasDates)) ?? []
   if (misfit !== undefined) return [first, misfit]
   return isExact ? foreignSpelling(values, whole, hasDates) : null
 }

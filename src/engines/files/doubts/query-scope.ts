@@ -1,4 +1,5 @@
 /** The columns that are in reach at one place of a query, and where their text comes from. */
+import type { TextEdit } from './text-edits.ts'
 
 /** A column of a table, and the fields that the query takes from it. Or a value of the query. */
 export interface Origin {
@@ -10,6 +11,8 @@ export interface Origin {
   readonly parameter?: string
   /** A function has taken the start of the text or a part of it, or has changed it otherwise. */
   readonly change?: 'start' | 'part' | 'other'
+  /** The functions that have changed the text, in their order; absent unless all are known. */
+  readonly edits?: readonly TextEdit[] | undefined
 }
 
 export interface Column {

@@ -33,12 +33,12 @@ export const GROUPS = oneOf(
 )
 /** Functions that look for their second argument, with the pattern of LIKE that does the same. */
 export const SEARCHES: ReadonlyMap<string, string> = new Map([
-  ...['~~', '!~~', '~~*', '!~~*', 'like_escape', 'ilike_escape'].map(
+  ...['~~', '!~~', '~~*', '!~~*', '~~~', 'like_escape', 'ilike_escape'].map(
     (name) => [name, '#'] as const,
   ),
   ...['starts_with', 'prefix', '^@'].map((name) => [name, '#%'] as const),
   ...['ends_with', 'suffix'].map((name) => [name, '%#'] as const),
-  ['contains', '%#%'],
+  ...['contains', 'position', 'instr', 'strpos'].map((name) => [name, '%#%'] as const),
   ['regexp_matches', '%#%'],
   ['regexp_full_match', '#'],
 ])

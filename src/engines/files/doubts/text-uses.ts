@@ -18,6 +18,7 @@ import {
   united,
   within,
 } from './query-scope.ts'
+import { editOf, type TextEdit } from './text-edits.ts'
 import {
   CALLS_AGGREGATE,
   DROPS_TEXT,
@@ -38,10 +39,13 @@ export interface TextUse {
 }
 
 type Node = Readonly<Record<string, unknown>>
+type Change = NonNullable<Origin['change']>
 
 const BY_SIZE = /LESSTHAN|GREATERTHAN|BETWEEN/i
 const BY_EQUALITY = /^COMPARE_(?:(?:NOT_?)?(?:EQUAL|IN|DISTINCT_FROM))$/i
 const TRUTH = /^(?:COMPARE_|CONJUNCTION_|OPERATOR_(?:IS_|NOT)|GROUPING)/i
+
+const EDITS_MAX = 8
 
 const EXAMPLE_PARTS: Readonly<Record<string, string>> = {
   ...{ '%Y': '2019', '%y': '19', '%m': '09', '%-m': '9', '%d': '08', '%-d': '8' },
@@ -70,6 +74,8 @@ export function findUses(
 class Tracer {
   readonly uses: TextUse[] = []
   readonly #tables = new Map<string, readonly Column[]>()
+  /** The number of TRY() around the present expression. */
+  #tries = 0
 
   constructor(tables: ReadonlyMap<string, readonly string[]>) {
     for (const [table, names] of tables)
@@ -214,8 +220,7 @@ class Tracer {
           values === undefined ? aggregates : pivots,
           within(scope, columns),
         )
-        for (const { pivot_expressions: keys } of nodesOf(pivots))
-          this.#use('group', this.#value(keys, within(scope, columns)))
+        if (values === undefined) this.#usePivot(node, columns, within(scope, columns))
         return [{ name: null, origins }, ...columns]
       }
       default: {
@@ -226,6 +231,18 @@ class Tracer {
         return readsTable ? this.#anyColumn : [{ name: null, origins }]
       }
     }
+  }
+
+  /** Without GROUP BY, a PIVOT groups by all its other columns. */
+  #usePivot({ pivots, groups }: Node, columns: readonly Column[], scope: Scope): void {
+    for (const { pivot_expressions: keys, entries } of nodesOf(pivots)) {
+      const origins = this.#value(keys, scope)
+      this.#use('group', origins)
+      if (listOf(keys).length === 1)
+        this.#use('match', [...origins, ...this.#value(entries, scope)])
+    }
+    if (groups === undefined) this.#useEach('group', columns)
+    for (const name of namesOf(groups)) this.#use('group', resolve([name], scope))
   }
 
   #join({ left: first, right: second, ...join }: Node, scope: Scope): Column[] {
@@ -308,7 +325,7 @@ class Tracer {
         if (has(node['type_expr'], (type) => TEXT_TYPE.test(nameOf(type['type_name']))))
           return origins
         // TRY_CAST turns each cell that it cannot read into null.
-        if (node['try_cast'] === true) this.#use('cast', origins)
+        if (node['try_cast'] === true || this.#tries > 0) this.#use('cast', origins)
         return origins.filter(({ table }) => table === '')
       }
       case 'SUBQUERY': {
@@ -322,7 +339,10 @@ class Tracer {
       }
       default: {
         const type = nameOf(node['type'])
+        const tries = Number(type === 'operator_try')
+        this.#tries += tries
         const origins = this.#value(Object.values(node), scope)
+        this.#tries -= tries
         if (BY_SIZE.test(type)) this.#use('order', origins)
         else if (BY_EQUALITY.test(type)) this.#use('match', origins)
         const field = type.endsWith('_extract')
@@ -385,18 +405,40 @@ class Tracer {
       this.#use('pattern', [...text, ...second.flatMap((one) => asPattern(one, form, name))])
     if (name === 'strftime')
       return second.flatMap(({ literal }) => given('literal', exampleOf(literal)))
+    const rest = operands.slice(isMethod ? 0 : 1)
+    const format = constantOf(nodeOf(rest[0]))
+    // These parts must not ask for a leading zero, which strptime does not need.
+    if (
+      format !== undefined &&
+      (name === 'try_strptime' || (name === 'strptime' && this.#tries > 0))
+    )
+      this.#use('match', [
+        ...text,
+        ...given('literal', exampleOf(format.replaceAll(/%-?[dmHI]/g, '11'))),
+      ])
     const texts = operands.map((operand) => literalOf(operand, 'STRING'))
     if (/^(?:\|\||concat)$/.test(name) && !texts.includes(undefined))
       return given('literal', texts.join(''))
     if (DROPS_TEXT.test(name) || name === 'error') return []
+    const edit = editOf(name, rest.map(constantOf))
+    const isFromStart = literalOf(nodeOf(rest[0]), 'INTEGER') === '1'
+    const isStart = name === 'left' || (/^substr/.test(name) && isFromStart)
+    const change =
+      TAKES_PART.test(name) || name.endsWith('trim') ? (isStart ? 'start' : 'part') : 'other'
+    const followed = edit && edited(text, edit, change)
+    if (followed !== undefined) return [followed]
     if (KEEPS_TEXT.test(name)) return /trim|extract/.test(name) ? text : origins
-    if (!TAKES_PART.test(name)) return changed(origins, 'other')
-    const isFromStart = literalOf(nodeOf(operands[isMethod ? 0 : 1]), 'INTEGER') === '1'
-    return changed(
-      text,
-      name === 'left' || (/^substr/.test(name) && isFromStart) ? 'start' : 'part',
-    )
+    return changed(change === 'other' ? origins : text, change)
   }
+}
+
+/** Returns undefined unless the text is one column, and all its changes are known. */
+function edited(text: readonly Origin[], edit: TextEdit, change: Change): Origin | undefined {
+  const [origin] = text
+  if (origin === undefined || text.length > 1 || origin.table === '') return undefined
+  const edits = origin.change === undefined ? [] : origin.edits
+  if (edits === undefined || edits.length >= EDITS_MAX) return undefined
+  return { ...origin, change: changed(text, change)[0]?.change ?? change, edits: [...edits, edit] }
 }
 
 function given(kind: 'literal' | 'parameter', text: string | undefined): Origin[] {
@@ -404,17 +446,23 @@ function given(kind: 'literal' | 'parameter', text: string | undefined): Origin[
 }
 
 /** Keeps an origin that is changed already, so that nested calls do not multiply them. */
-function changed(origins: readonly Origin[], change: NonNullable<Origin['change']>): Origin[] {
-  return origins.map((origin) =>
-    origin.change === change || origin.change === 'other'
+function changed(origins: readonly Origin[], change: Change): Origin[] {
+  return origins.map((origin) => {
+    const { change: before = change } = origin
+    const after = before === change ? change : [before, change].includes('other') ? 'other' : 'part'
+    return after === origin.change && origin.edits === undefined
       ? origin
-      : { ...origin, change: origin.change === undefined || change === 'other' ? change : 'part' },
-  )
+      : { ...origin, change: after, edits: undefined }
+  })
 }
 
 /** Writes what a function looks for as a pattern of LIKE. A true regular expression has none. */
 function asPattern(origin: Origin, form: string, name: string): Origin[] {
   const { literal } = origin
+  if (name === '~~~')
+    return literal === undefined || literal.includes('[')
+      ? []
+      : [{ ...origin, literal: literal.replaceAll('*', '%').replaceAll('?', '_') }]
   if (form === '#' && !name.startsWith('regexp')) return [origin]
   if (literal === undefined) return changed([origin], 'other')
   const pattern = form.split('#').join(literal.replace(/^\(\?\w+\)/, ''))
@@ -432,6 +480,12 @@ function exampleOf(format: string | undefined): string | undefined {
 function literalOf({ literal }: Node, kind: 'STRING' | 'INTEGER'): string | undefined {
   const { kind: found, text } = nodeOf(literal)
   return found === kind && typeof text === 'string' ? text : undefined
+}
+
+/** The tree leaves out the text of an empty string. */
+function constantOf(node: Node): string | undefined {
+  const isString = nodeOf(node['literal'])['kind'] === 'STRING'
+  return isString ? (literalOf(node, 'STRING') ?? '') : literalOf(node, 'INTEGER')
 }
 
 function has(tree: unknown, test: (node: Node) => boolean): boolean {

@@ -53,6 +53,9 @@ export function fitsPattern(
     !all.includes(word) && all.includes(word.slice(0, 3))
   if (pattern.toLowerCase().match(WORD)?.some(isLongerName) === true) return false
   if (!/\d/.test(pattern)) return true
+  const hasHalfDays = values.every((text) => /\d ?[ap]\.?m\b/i.test(text))
+  if (hasHalfDays && /(?<![\d:])(?:00|1[3-9]|2\d):/.test(pattern.replace(/%\d\d:/g, '')))
+    return false
   const pieces = pattern.split(/[%_]+/)
   // One side pads a day or a month with a zero, and the other never does.
   const hasSingleDigits = values.some((text) => /(?<![\d:.])\d(?![\d:])/.test(text))

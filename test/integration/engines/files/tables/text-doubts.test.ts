@@ -21,6 +21,7 @@ beforeAll(async () => {
   folder = await DataFolder.create()
   const columns = {
     named: ['Sep 28, 2019', 'Oct 1, 2019'],
+    clocks: ['04:28 PM', '09:05 AM', '11:30 PM'],
     days: ['2019-09-28'],
     houses: ['7', '12a', '95', '100'],
     quarters: ['2019-Q3', '2019-Q4'],
@@ -81,6 +82,13 @@ it.each([
     "left(v, 4) = '2019'",
     "lower(v) = '2019-09-28'",
     "TRY_CAST(v AS date) = '2019-09-28'",
+    'TRY(v::date) IS NULL',
+    "lower(v) = lower('2019-09-28')",
+    "try_strptime(v, '%Y-%m-%d') IS NULL",
+    "substr(v, 6, 2) = '09'",
+    "split_part(v, '-', 1) = '2019'",
+    "position('2019-09' IN v) > 0",
+    "v GLOB '2019-09*'",
   ].map((test) => `FROM named WHERE ${test}`),
   ...["'$2.5'", "'2.50'", "'$1300.00'"].map((value) => `FROM prices WHERE v = ${value}`),
   ...['count(DISTINCT v)', 'DISTINCT v', 'mode(v)', 'count(*) OVER (PARTITION BY v)'].map(
@@ -95,6 +103,13 @@ it.each([
   ...['errors', 'words'].flatMap((table) => [`SELECT count(v) FROM ${table}`, `FROM ${table}`]),
   ...['two', 'several', 'units'].map((table) => `SELECT count(*) FROM ${table}`),
   "FROM prices WHERE v LIKE '2.%'",
+  "FROM clocks WHERE v LIKE '16:%'",
+  ...["replace(v, '$', '')", 'substr(v, 2)', "ltrim(v, '$')", "regexp_replace(v, '[$,]', '')"].map(
+    (text) => `SELECT sum(TRY_CAST(${text} AS double)) FROM prices`,
+  ),
+  'PIVOT errors ON id USING count(*)',
+  'PIVOT mixed ON id IN (1, 2) USING count(*) GROUP BY v',
+  "PIVOT named ON v IN ('2019-09-28') USING count(*)",
 ])('warns: %s', async (sql) => expect(await warned(sql)).toBe(true))
 
 it.each([
@@ -110,8 +125,19 @@ it.each([
     "split_part(v, ', ', 2) = '2019'",
     "v IN (SELECT strftime(v, '%b %-d, %Y') FROM days)",
     "strptime(v, '%b %d, %Y') = '2019-09-28'",
+    "try_strptime(v, '%b %d, %Y') IS NULL",
+    'TRY_CAST(right(v, 4) AS int) = 2019',
+    "v GLOB 'Sep*2019'",
   ].map((test) => `FROM named WHERE ${test}`),
   "FROM prices WHERE v = '$3.00'",
+  "FROM clocks WHERE v LIKE '04:%'",
+  ...[
+    "replace(replace(v, '$', ''), ',', '')",
+    "regexp_replace(v, '[^0-9.]', '', 'g')",
+    "translate(v, '$,', '')",
+    "replace(trim(v, '$'), ',', '')",
+  ].map((text) => `SELECT sum(TRY_CAST(${text} AS double)) FROM prices`),
+  "PIVOT named ON v IN ('Oct 1, 2019') USING count(*)",
   ...['named', 'prices', 'classes'].map((table) => `SELECT v, count(v) FROM ${table} GROUP BY v`),
   'FROM named a JOIN named b USING (v)',
   'FROM mixed WHERE id = 1',
