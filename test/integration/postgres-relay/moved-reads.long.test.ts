@@ -67,7 +67,7 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
   async function fallBehind(sql = 'UPDATE notes SET n = n + 1') {
     await replica.sql('SELECT pg_wal_replay_pause()')
     onTestFinished(async () => void (await replica.sql('SELECT pg_wal_replay_resume()')))
-    await expect.poll(() => replica.sql('SELECT pg_get_wal_replay_pause_state()')).toBe('paused')
+    await expect.poll(() => replica.isReplayPaused()).toBe(true)
     await primary.sql(sql)
   }
 

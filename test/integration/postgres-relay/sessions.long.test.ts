@@ -41,10 +41,7 @@ describe.skipIf(postgresBin === null)('a session on PostgreSQL', () => {
       async () => (await replica.sql(`SELECT pg_last_wal_replay_lsn() >= '${position}'`)) === 't',
     )
     await replica.sql('SELECT pg_wal_replay_pause()')
-    await until(
-      'the pause',
-      async () => (await replica.sql('SELECT pg_get_wal_replay_pause_state()')) === 'paused',
-    )
+    await until('the pause', () => replica.isReplayPaused())
   }
 
   beforeAll(async () => {

@@ -248,6 +248,15 @@ export class TestServer {
     await runTool('pg_ctl', ['-D', this.data, '-w', 'promote'], this.folder)
   }
 
+  /** Before version 14, a server tells only that the pause was requested. */
+  async isReplayPaused(): Promise<boolean> {
+    const hasState = (await this.sql("SELECT to_regproc('pg_get_wal_replay_pause_state')")) !== ''
+    const test = hasState
+      ? "pg_get_wal_replay_pause_state() = 'paused'"
+      : 'pg_is_wal_replay_paused()'
+    return (await this.sql(`SELECT ${test}`)) === 't'
+  }
+
   /** One value or row, columns by `|`. */
   async sql(text: string, database = 'postgres'): Promise<string> {
     return (
