@@ -18,6 +18,7 @@ import { connectOnce } from '../../base/streams/connect-once.ts'
 const FOLDER_BYTES_MAX = 88
 const PROBE_MS = 1_000
 const WATCH_MS = 500
+const STICKY_AND_OPEN = 0o1002
 
 /** @throws MeshError ERR_ADDRESS_UNAVAILABLE */
 export async function checkSocketFolder(folder: string): Promise<void> {
@@ -122,12 +123,14 @@ export class UnixSocket {
   }
 
   /**
-   * In a folder like /tmp, Linux lets only its owner follow a symbolic link. So that kind serves
-   * only where the file system has no hard links.
+   * In a folder like /tmp, Linux lets only its owner follow a symbolic link, so there the name is a
+   * hard link. Elsewhere it stays symbolic, since nodes of 0.6.0 share only that kind.
    */
   async #leadTo(name: string): Promise<void> {
     const next = join(this.#folder, `.next${this.#name}`)
-    await link(join(this.#folder, name), next).catch(() => symlink(name, next))
+    const { mode } = await stat(this.#folder)
+    if ((mode & STICKY_AND_OPEN) !== STICKY_AND_OPEN) await symlink(name, next)
+    else await link(join(this.#folder, name), next).catch(() => symlink(name, next))
     await rename(next, this.path)
     // A rename between two links of one file leaves both.
     await rm(next, { force: true })

@@ -66,20 +66,24 @@ describe('the listeners for PostgreSQL clients', () => {
     expect(await readdir(folder)).toEqual([])
   })
 
-  it.runIf(process.platform === 'linux')('let a survivor take over the socket', async () => {
-    const port = await freePort()
-    const shared = ['--postgres-listen', `127.0.0.1:${port}`, '--postgres-share-port']
-    const old = await start('old', ...shared)
-    const newest = await start('newest', ...shared)
-    newest.child.kill('SIGKILL')
-    await logs(old, 'now leads here')
-    const { client, count } = await open(folder, port)
-    expect(await count()).toBe(4)
-    await client.end()
-    expect(await readdir(folder)).toHaveLength(2)
-    // Other users could not follow a symbolic link in /tmp.
-    expect((await lstat(join(folder, `.s.PGSQL.${port}`))).isSocket()).toBe(true)
-  })
+  it.runIf(process.platform === 'linux').each(['755', '1777'])(
+    'let a survivor take over the socket in a folder of mode %s',
+    async (mode) => {
+      await chmod(folder, mode)
+      const port = await freePort()
+      const shared = ['--postgres-listen', `127.0.0.1:${port}`, '--postgres-share-port']
+      const old = await start('old', ...shared)
+      const newest = await start('newest', ...shared)
+      newest.child.kill('SIGKILL')
+      await logs(old, 'now leads here')
+      const { client, count } = await open(folder, port)
+      expect(await count()).toBe(4)
+      await client.end()
+      expect(await readdir(folder)).toHaveLength(2)
+      // Other users could not follow a symbolic link in /tmp.
+      expect((await lstat(join(folder, `.s.PGSQL.${port}`))).isSocket()).toBe(mode === '1777')
+    },
+  )
 
   it.skipIf(postgresBin === null)('send libpq to its next host while the node stops', async () => {
     const ports = [await freePort(), await freePort()] as const
