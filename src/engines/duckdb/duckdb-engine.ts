@@ -144,6 +144,7 @@ export class Engine implements DuckDbEngine {
     this.#failures = new RunFailures({
       engine: this,
       tables,
+      parser: classifier,
       log: options.log,
       newRun: async (request, signal) =>
         this.#runOn(await this.#pool.acquire(signal), request, signal),

@@ -16,6 +16,7 @@ import {
   readFailure,
   sqlError,
 } from '../sql-error.ts'
+import type { StatementClassifier } from '../statements/classifier.ts'
 import { type NamedRequest, prepareStatement } from '../statements/open-statement.ts'
 import type { QueryRun } from './query-run.ts'
 
@@ -29,6 +30,7 @@ const ADVICE =
 export interface RunFailuresDeps {
   readonly engine: Pick<DuckDbEngine, 'database' | 'kind' | 'role' | 'isReadOnly'>
   readonly tables: LiveTables | null
+  readonly parser: Pick<StatementClassifier, 'tree'>
   readonly log: Log
   /** Takes a connection on which to repeat a read whose result broke without a reason. */
   readonly newRun: (request: NamedRequest, signal: AbortSignal) => Promise<QueryRun>
@@ -57,13 +59,16 @@ export class RunFailures {
   /** A column of prices such as `$2.39` is text, and DuckDB's advice of a cast fails too. */
   async #withRemedy(
     error: MeshError,
-    { inspection: { references } }: NamedRequest,
+    { written, inspection: { references } }: NamedRequest,
     signal: AbortSignal,
   ): Promise<MeshError> {
     const { tables } = this.#deps
     if (tables === null || references === null || !ABOUT_TEXT.test(error.message)) return error
     // The table may be gone by now, and the first error matters more than that one.
-    const nextStep = await tables.remedyForText(error.message, references, signal).catch(() => null)
+    const nextStep = await this.#deps.parser
+      .tree(written)
+      .then((tree) => tables.remedyForText(error.message, references, tree, signal))
+      .catch(() => null)
     if (nextStep === null) return error
     const message = error.message.replace(ADVICE, '')
     return new MeshError(error.code, message, {

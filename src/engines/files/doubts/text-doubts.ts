@@ -17,14 +17,14 @@ import type { Origin } from './query-scope.ts'
 import {
   misplaced,
   misspelt,
-  stray,
+  strayCellNotice,
   strayRowNotice,
   TEXT_KINDS,
   textNotice,
   type TextPlace,
   textRemedy,
 } from './text-notices.ts'
-import { findUses, type TextUse } from './text-uses.ts'
+import { findComputed, findUses, type TextUse } from './text-uses.ts'
 
 /** Doubts by the name of their table. */
 export type TextNotices = ReadonlyMap<string, readonly TableNotice[]>
@@ -70,8 +70,8 @@ export class TextDoubts {
     const add = (table: string, notice: TableNotice): void => {
       notices.set(table, [...(notices.get(table) ?? []), notice])
     }
-    const say = (place: Found<unknown>, finding: string): void => {
-      if (!said.has(`${place.table}.${place.label}`)) add(place.table, textNotice(place, finding))
+    const say = (place: Found<unknown>, notice: TableNotice): void => {
+      if (!said.has(`${place.table}.${place.label}`)) add(place.table, notice)
       said.add(`${place.table}.${place.label}`)
     }
     for (const table of tables) {
@@ -79,16 +79,17 @@ export class TextDoubts {
       if (words.length > 0) add(table.name, strayRowNotice(words))
     }
     const read = await cellsRead(tables, request.inspection.references?.columns, false)
+    for (const place of read)
+      if (place.finding.strays.size > 0) say(place, strayCellNotice(place, place.finding))
     for (const use of await this.#uses(request, tables, read)) {
       const textsOf = (origin: Origin): string[] => givenTexts(origin, request.parameters)
       if (use.how === 'order')
         for (const [place, pair] of await misplacedIn(use, tables, textsOf))
-          say(place, misplaced(pair))
+          say(place, textNotice(place, misplaced(pair)))
       else
         for (const [place, pair] of misspeltIn(use, { tables, read, textsOf }))
-          say(place, misspelt(pair))
+          say(place, textNotice(place, misspelt(pair)))
     }
-    for (const place of read) if (place.finding.strays.size > 0) say(place, stray(place.finding))
     return notices
   }
 
@@ -98,9 +99,7 @@ export class TextDoubts {
     read: ReadonlyArray<Found<Cells>>,
   ): Promise<TextUse[]> {
     const columns = tables.map(({ record }) => record.columns)
-    const names = new Map(
-      tables.map(({ name, record }) => [name, record.columns.map((column) => column.name)]),
-    )
+    const names = columnNames(tables)
     let known = this.#outlines.get(outline)
     if (known?.columns.every((some, at) => some === columns[at]) !== true) {
       const uses = await this.#usesOf(outline, names)
@@ -140,7 +139,7 @@ export async function withTextNotices(
     const byLabel = new Map<string, TableNotice>()
     for (const place of foundIn(table, column, await table.cells(column))) {
       const { mixed, strays } = place.finding
-      if (strays.size > 0) byLabel.set(place.label, textNotice(place, stray(place.finding)))
+      if (strays.size > 0) byLabel.set(place.label, strayCellNotice(place, place.finding))
       else if (mixed !== null) byLabel.set(place.label, textNotice(place, misspelt(mixed)))
     }
     for (const place of foundIn(table, column, await table.order(column)))
@@ -156,21 +155,33 @@ export async function withTextNotices(
 /**
  * Returns the remedy for a query that has failed on text, if it reads dates or quantities as text.
  * @param message DuckDB's error, which may name the column or one of its cells
+ * @param statements the query's tree, if it has one
  */
 export async function remedyForText(
   message: string,
   tables: readonly JudgedTable[],
   columns: ReadonlySet<string> | undefined,
+  statements: unknown,
 ): Promise<{ readonly table: string; readonly step: string } | null> {
-  const read = (await cellsRead(tables, columns, true)).filter(
+  const all = (await cellsRead(tables, columns, true)).filter(
     ({ finding }) => finding.values.length > 0,
   )
+  const computed = Array.isArray(statements) ? findComputed(statements, columnNames(tables)) : null
+  const read = all.filter(
+    (place) => computed?.some((one) => reached([place], one).length > 0) ?? true,
+  )
   const source = /from source column "?(.+?)"?$/m.exec(message)?.[1]
-  const named = read.filter(({ label }) => label === source)
+  const named = all.filter(({ label }) => label === source)
   const [first, ...others] = named.length > 0 ? named : read
   if (first === undefined) return null
   const more = others.length === 0 ? '' : ` The same holds for ${others[0]?.label}.`
   return { table: first.table, step: textRemedy(first, first.finding) + more }
+}
+
+function columnNames(tables: readonly JudgedTable[]): Map<string, string[]> {
+  return new Map(
+    tables.map(({ name, record }) => [name, record.columns.map((column) => column.name)]),
+  )
 }
 
 function foundIn<Finding extends { readonly hasDates: boolean }>(

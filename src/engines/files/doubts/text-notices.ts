@@ -23,8 +23,6 @@ const quoted = (texts: readonly string[]): string =>
 export const misplaced = (pair: Pair): string => `sorts as text: "${pair.join('" comes before "')}"`
 export const misspelt = (pair: Pair): string =>
   `is compared as text, and "${pair.join('" is written differently from "')}"`
-export const stray = ({ strays }: Cells): string =>
-  `is text, and has cells such as ${quoted([...strays.keys()])}, which count as values`
 
 /** @param finding what the text does to answers */
 export function textNotice(place: TextPlace, finding: string): TableNotice {
@@ -38,6 +36,16 @@ export function textNotice(place: TextPlace, finding: string): TableNotice {
     file: cause?.file ?? null,
     line: cause?.line ?? null,
     column,
+  }
+}
+
+/** No setting converts a column that has such cells. */
+export function strayCellNotice(place: TextPlace, { strays }: Cells): TableNotice {
+  const { column, label } = place
+  const cells = quoted([...strays.keys()])
+  return {
+    ...textNotice(place, `is text, and has cells such as ${cells}, which are not null`),
+    nextStep: `Correct or empty those cells. Or skip them in queries, as with TRY_CAST or nullif, and set types.${column} to ${label === column ? 'VARCHAR' : 'JSON'}.`,
   }
 }
 
@@ -64,7 +72,7 @@ export function textRemedy(place: TextPlace, cells: Cells): string {
     (isConverting ? (causeOf(place.label, place.record)?.message ?? '') : null)
   return obstacle === null
     ? `${example} ${setting(place)}.`
-    : `${example} convertText cannot read it: ${obstacle.replace(/\.$/, '') || 'it is nested'}. Correct the cells, or take them apart in the query with regexp_extract or strptime.`
+    : `${example} convertText cannot read it: ${obstacle.replace(/\.$/, '') || 'it is nested'}. Correct the cells, or ${cells.strays.size > 0 ? 'skip them in the query with TRY_CAST or nullif' : 'take them apart in the query with regexp_extract or strptime'}.`
 }
 
 function holds({ label, hasDates }: TextPlace): string {

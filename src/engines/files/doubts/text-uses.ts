@@ -66,13 +66,26 @@ export function findUses(
   statements: unknown,
   tables: ReadonlyMap<string, readonly string[]>,
 ): TextUse[] {
+  return trace(statements, tables).uses
+}
+
+/** Returns the texts that the query may take for numbers or dates. */
+export function findComputed(
+  statements: unknown,
+  tables: ReadonlyMap<string, readonly string[]>,
+): Origin[] {
+  return trace(statements, tables).computed.flat()
+}
+
+function trace(statements: unknown, tables: ReadonlyMap<string, readonly string[]>): Tracer {
   const tracer = new Tracer(tables)
   tracer.query(nodeOf(nodesOf(statements)[0]?.['node']), { levels: [], ctes: new Map() })
-  return tracer.uses
+  return tracer
 }
 
 class Tracer {
   readonly uses: TextUse[] = []
+  readonly computed: Array<readonly Origin[]> = []
   readonly #tables = new Map<string, readonly Column[]>()
   /** The number of TRY() around the present expression. */
   #tries = 0
@@ -91,6 +104,16 @@ class Tracer {
 
   #use(how: TextUse['how'], origins: readonly Origin[]): void {
     this.uses.push({ how, origins })
+  }
+
+  #compare(type: string, origins: readonly Origin[], node: Node): void {
+    const how = BY_SIZE.test(type) ? 'order' : BY_EQUALITY.test(type) ? 'match' : null
+    if (how === null) return
+    this.#use(how, origins)
+    const isWithText =
+      origins.some(({ literal }) => literal !== undefined) &&
+      !has(node, (part) => part['class'] === 'CAST')
+    if (!isWithText) this.computed.push(origins)
   }
 
   #useEach(how: TextUse['how'], columns: readonly Column[]): void {
@@ -324,6 +347,7 @@ class Tracer {
         const origins = this.#value(node['child'], scope)
         if (has(node['type_expr'], (type) => TEXT_TYPE.test(nameOf(type['type_name']))))
           return origins
+        this.computed.push(origins)
         // TRY_CAST turns each cell that it cannot read into null.
         if (node['try_cast'] === true || this.#tries > 0) this.#use('cast', origins)
         return origins.filter(({ table }) => table === '')
@@ -333,8 +357,7 @@ class Tracer {
         const origins = originsOf(this.query(query, scope))
         const compared = [...this.#value(node['child'], scope), ...origins]
         const type = nameOf(node['comparison_type'])
-        if (BY_SIZE.test(type)) this.#use('order', compared)
-        else if (BY_EQUALITY.test(type)) this.#use('match', compared)
+        this.#compare(type, compared, node)
         return node['subquery_type'] === 'SCALAR' ? origins : []
       }
       default: {
@@ -343,8 +366,8 @@ class Tracer {
         this.#tries += tries
         const origins = this.#value(Object.values(node), scope)
         this.#tries -= tries
-        if (BY_SIZE.test(type)) this.#use('order', origins)
-        else if (BY_EQUALITY.test(type)) this.#use('match', origins)
+        this.#compare(type, origins, node)
+        if (type === 'operator_coalesce' || type === 'case_expr') this.computed.push(origins)
         const field = type.endsWith('_extract')
           ? literalOf(nodeOf(listOf(node['children'])[1]), 'STRING')
           : undefined
@@ -399,6 +422,11 @@ class Tracer {
     else if (MATCHES.test(name)) this.#use('match', origins)
     if (node['distinct'] === true || GROUPS.test(name))
       for (const value of values) this.#use('group', value)
+    if (
+      ![KEEPS_TEXT, TAKES_PART, /^count/].some((names) => names.test(name)) &&
+      !SEARCHES.has(name)
+    )
+      this.computed.push(origins)
     const [text = [], second = []] = values
     const form = SEARCHES.get(name)
     if (form !== undefined)

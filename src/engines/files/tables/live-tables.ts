@@ -208,13 +208,14 @@ export class LiveTables {
   async remedyForText(
     message: string,
     { read, columns }: TableReferences,
+    statements: unknown,
     signal: AbortSignal,
   ): Promise<string | null> {
     const tables = read.flatMap((name) => {
       const table = this.#tables.get(name)
       return table?.record ? this.#judged(table, table.record, signal) : []
     })
-    const remedy = await remedyForText(message, tables, columns)
+    const remedy = await remedyForText(message, tables, columns, statements)
     return remedy && this.#deps.doubts.withPlace(remedy.table, remedy.step)
   }
 

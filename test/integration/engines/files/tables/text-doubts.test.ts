@@ -168,9 +168,22 @@ it.each([
   'SELECT v::float8 FROM prices',
   'SELECT year(v) FROM named',
   'SELECT v::date FROM named',
+  "FROM named WHERE v > DATE '2019-01-01'",
+  'SELECT coalesce(v, 0) FROM prices',
+  'SELECT sum(x) FROM (SELECT trim(v) AS x FROM prices)',
 ])('names the remedy: %s', async (sql) => {
   await expect(warned(sql)).rejects.toMatchObject({
     message: expect.not.stringMatching(/Candidate|explicit/),
     nextStep: expect.stringContaining('convertText'),
+  })
+})
+
+it.each([
+  "FROM named WHERE id = 'abc'",
+  'FROM named, pairs WHERE name > 100 ORDER BY v',
+  'SELECT sum(name), max(v) FROM named, pairs',
+])('blames no column that the query only shows or sorts: %s', async (sql) => {
+  await expect(warned(sql)).rejects.toMatchObject({
+    nextStep: expect.not.stringContaining('convertText'),
   })
 })
