@@ -86,13 +86,13 @@ function packageFiles(
     const path = join(dependentPath, 'node_modules', name)
     return [
       ...filesAt(source, path),
-      ...packageFiles(dependenciesOf(source), source, path, visible),
+      ...packageFiles(dependenciesOf(manifestOf(source)), source, path, visible),
     ]
   })
 }
 
 /** Returns null for a package that is not installed, such as the binary for another system. */
-export function findPackage(name: string, dependent: string): string | null {
+function findPackage(name: string, dependent: string): string | null {
   const folders = createRequire(join(dependent, 'package.json')).resolve.paths(name) ?? []
   const found = folders.find((folder) => existsSync(join(folder, name, 'package.json')))
   return found === undefined ? null : realpathSync(join(found, name))
@@ -109,7 +109,6 @@ export function manifestOf(folder: string): Manifest {
   return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Manifest
 }
 
-export function dependenciesOf(folder: string): string[] {
-  const { dependencies, optionalDependencies } = manifestOf(folder)
+export function dependenciesOf({ dependencies, optionalDependencies }: Manifest): string[] {
   return Object.keys({ ...dependencies, ...optionalDependencies })
 }

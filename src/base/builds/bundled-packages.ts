@@ -2,11 +2,11 @@
  * Compares the installed packages with those in the bundle. An override or `npm audit fix` changes
  * only the installed ones, so it would silence an audit while the old code runs.
  */
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { errorMessage } from '../errors.ts'
 import type { Log } from '../log.ts'
-import { dependenciesOf, findPackage, manifestOf } from './build-files.ts'
+import { dependenciesOf, manifestOf } from './build-files.ts'
 import { installedAt } from './kept-build.ts'
 
 /** The build writes the versions of each bundled package there. */
@@ -57,19 +57,31 @@ export function unusedPackagesNotice(root = installedAt()): PackagesNotice | nul
 function findUnusedPackages(root: string): UnusedPackage[] {
   const text = readFileSync(join(root, BUNDLED_VERSIONS_FILE), 'utf8')
   const versions = new Map(Object.entries(JSON.parse(text) as Record<string, string[]>))
-  const foldersBelow = (folder: string): string[] =>
-    dependenciesOf(folder).flatMap((name) => findPackage(name, folder) ?? [])
+  const found = new Map<string, string | null>()
+  // Node's own search would make the start a tenth longer.
+  const find = (name: string, folder: string): string | null => {
+    const path = `${folder}/node_modules/${name}`
+    if (!found.has(path)) {
+      const parent = dirname(folder)
+      if (existsSync(path)) found.set(path, realpathSync.native(path))
+      else found.set(path, parent === folder ? null : find(name, parent))
+    }
+    return found.get(path) ?? null
+  }
+  const foldersBelow = (folder: string, manifest = manifestOf(folder)): string[] =>
+    dependenciesOf(manifest).flatMap((name) => find(name, folder) ?? [])
   const direct = new Set(foldersBelow(root))
   const folders = new Set(direct)
   const unused: UnusedPackage[] = []
   // The loop also visits the folders that it adds.
   for (const folder of folders) {
-    const { name, version: installed } = manifestOf(folder)
+    const manifest = manifestOf(folder)
+    const { name, version: installed } = manifest
     const bundled = versions.get(name)
     if (bundled === undefined) continue
     if (!bundled.includes(installed))
       unused.push({ name, installed, bundled, isDirect: direct.has(folder) })
-    for (const below of foldersBelow(folder)) folders.add(below)
+    for (const below of foldersBelow(folder, manifest)) folders.add(below)
   }
   return unused
 }
