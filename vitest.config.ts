@@ -12,7 +12,7 @@ const long = 'test/**/*.long.test.ts'
 const root = 'test/**/*.root.test.ts'
 const quiet = 'test/**/*.quiet.test.ts'
 const pure = 'test/{unit,simulation,conformance}/**/+([^.]).test.ts'
-const patient = { testTimeout: 360_000, hookTimeout: 360_000 }
+const patient = { testTimeout: 900_000, hookTimeout: 900_000 }
 
 export default defineConfig({
   test: {

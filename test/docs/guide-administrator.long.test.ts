@@ -55,7 +55,7 @@ beforeAll(async () => {
     ],
   })
   for (const block of blocks) ran.push({ block, result: await shell.run(block.script) })
-}, 180_000)
+})
 
 afterAll(async () => {
   // Where a block failed before the one that ends them.

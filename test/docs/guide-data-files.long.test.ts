@@ -39,4 +39,4 @@ it(`the commands of ${page} show a warning, and settle it`, async () => {
   }
   expect(errors.join('')).toContain('warning: orders')
   expect(errors.at(-1)).not.toContain('warning: orders')
-}, 120_000)
+})

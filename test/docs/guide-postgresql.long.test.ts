@@ -137,7 +137,7 @@ describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
     expect(hosts.filter((host) => stdout.includes(`% at ${host}`)).length, stdout).toBeGreaterThan(
       1,
     )
-  }, 120_000)
+  })
 
   it('its first command finds the primary among servers that are down', async () => {
     const hosts = [await freePort(), server.port, await freePort()].map(

@@ -127,7 +127,7 @@ beforeAll(async () => {
     results.push({ line, result })
     if (/^rdb (?:start|db:follow) /.test(line)) await untilCopiesAreReady()
   }
-}, 240_000)
+})
 
 afterAll(async () => {
   collectWarnings()

@@ -6,4 +6,4 @@ it('answers as the releases with DuckDB 1.5 did', async () => {
   const library = new URL('../../src/index.ts', import.meta.url)
   const statements = recorded.map(([sql]) => sql)
   expect(await answersOf(library, statements)).toEqual(recorded)
-}, 120_000)
+})

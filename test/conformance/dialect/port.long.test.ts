@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { nameSql } from '../../../src/postgres-emulation/dialect/typed/sql-text.ts'
 import { collect } from '../../support/collect.ts'
 import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
@@ -7,8 +7,6 @@ import { runGenerated } from './generator/run.ts'
 import type { Judge } from './judge.ts'
 import { describeVerdict, Tally } from './report.ts'
 import { withJudge } from './servers.ts'
-
-vi.setConfig({ testTimeout: 600_000 })
 
 async function expectEqual(judge: Judge, ...statements: string[]): Promise<void> {
   for (const sql of statements) {

@@ -9,13 +9,13 @@ import { generatePlay, losesReplica, ROUND_SEEDS } from './transactions/plays.ts
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1)
 const options = { leftOut: new Set(Object.keys(KNOWN_GAPS)), shrinks: true }
 
-describe.skipIf(postgresBin === null)('nodes in front of PostgreSQL', { timeout: 180_000 }, () => {
+describe.skipIf(postgresBin === null)('nodes in front of PostgreSQL', () => {
   let cluster: Cluster
 
   beforeAll(async () => {
     cluster = await Cluster.start()
     return () => cluster.stop()
-  }, 180_000)
+  })
 
   it.each(seeds(60))('answer as the primary does, seed %i', async (seed) => {
     const finding = await FORMS.answers(cluster, seed, options)

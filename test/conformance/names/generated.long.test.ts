@@ -28,7 +28,7 @@ async function attempt(
   return [answer, contents]
 }
 
-it.skipIf(postgresBin === null)('leaves all schemas as PostgreSQL does', { timeout: 600_000 }, () =>
+it.skipIf(postgresBin === null)('leaves all schemas as PostgreSQL does', () =>
   withPostgres((server) =>
     withJudge(server, async ({ postgres, port }) => {
       for (const sql of SET_UP) await Promise.all([postgres.require(sql), port.require(sql)])

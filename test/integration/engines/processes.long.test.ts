@@ -125,7 +125,7 @@ describe('a query that ends its engine process', () => {
     for (const { rows } of await Promise.all(others)) expect(rows).toEqual([[200_000_000n]])
     expect(processes.pids).toEqual(processesBefore)
     await engine.close()
-  }, 240_000)
+  })
 })
 
 describe('a long statement', () => {

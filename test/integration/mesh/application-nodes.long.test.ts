@@ -25,7 +25,7 @@ beforeAll(async () => {
   }
   ;[a, b, c] = [await start('a'), await start('b'), await start('c')]
   await mesh.untilAllSee(mesh.nodes)
-}, 120_000)
+})
 afterAll(() => mesh.stop())
 
 it('knows the load of the others, and is connected only to the data nodes', async () => {

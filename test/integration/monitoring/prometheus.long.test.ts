@@ -85,7 +85,10 @@ describe.skipIf(!isInstalled)('with a real Prometheus', () => {
     const nodes = await mesh.startAll(['one', 'two'], { args })
     await nodes[0]!.drill(50)
     const targets = await Promise.all(
-      nodes.map(async (node) => new URL((await node.status()).http ?? '').host),
+      nodes.map(
+        async (node) =>
+          new URL(await until('the address', async () => (await node.status()).http)).host,
+      ),
     )
     for (const sql of ['SELECT 1', 'SELECT missing'])
       await nodes[0]!.rdb(['db:query', 'numbers', sql])
@@ -126,7 +129,7 @@ describe.skipIf(!isInstalled)('with a real Prometheus', () => {
       async () => (await query('reedbase_database_queries_total{outcome="error"}')).length > 0,
     )
     await nodes[0]!.rdb(['db:query', 'numbers', 'SELECT missing'])
-  }, 120_000)
+  })
 
   afterAll(async () => {
     for (const stop of stops) await stop()

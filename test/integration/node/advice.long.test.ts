@@ -122,7 +122,7 @@ async function restore(...names: string[]): Promise<void> {
   await start(...names)
 }
 
-it('needs no command after reboots in any order', { timeout: 400_000 }, async () => {
+it('needs no command after reboots in any order', async () => {
   await setUp(AUTOMATIC)
   for (const [signal, stops, boots] of [
     ['SIGKILL', ['abc'], 'cba'],

@@ -116,7 +116,7 @@ it('brings back users, tokens, peer lists, databases and settings', async () => 
   await ok(node, 'stop')
   await ok(node, `backup ${file}`)
   expect(await unclassified(node)).toEqual([])
-}, 120_000)
+})
 
 it('lets a voter return only under a new id, with what was agreed after the backup', async () => {
   const nodes = await mesh.startAll(['a', 'b', 'c'], { databaseArgs: [] })
@@ -137,7 +137,7 @@ it('lets a voter return only under a new id, with what was agreed after the back
   expect(await until('a new voter', voterIdOfC, 60_000)).not.toBe(oldId)
   await until('the later setting', async () => (await ok(back, 'settings:list')).includes('96'))
   expect(await readdir(join(back.dataDir, 'coordination'))).not.toContain('log.restored')
-}, 120_000)
+})
 
 it('prints the paths of a restore into a folder within the original one', async () => {
   const old = { path: join(mesh.folder, 'old') }

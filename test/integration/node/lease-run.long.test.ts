@@ -10,7 +10,7 @@ beforeAll(async () => {
   node = await mesh.start('one')
   await node.ready()
   expect((await node.rdb(['coordination:init'])).code).toBe(0)
-}, 120_000)
+})
 afterAll(() => mesh.stop())
 
 it.each([

@@ -280,7 +280,12 @@ describe('operators', () => {
   it('see a removed member again after it restarts', async () => {
     three.child.kill('SIGKILL')
     await until('the crash to be seen', async () => (await stateAt(one, 'db3'))?.state === 'failed')
-    expect((await one.rdb(['members:force-leave', 'db3'])).code).toBe(0)
+    // After its pause in the first test, db3 may be on probation, which also shows as failed.
+    await until(
+      'its removal',
+      async () => (await one.rdb(['members:force-leave', 'db3'])).code === 0,
+      180_000,
+    )
     three = await comeBack(three)
     await mesh.untilAllSee([one, two, three])
     expect((await one.members()).filter(({ state }) => state !== 'alive')).toEqual([])

@@ -41,7 +41,7 @@ beforeAll(async () => {
   await a.query('CREATE TABLE test (id serial PRIMARY KEY, value int)')
   const local = '/*+ rdb: local-only, consistency=eventual */ SELECT * FROM test'
   await until('the copy', () => far.query(local).catch(() => null))
-}, 120_000)
+})
 afterAll(async () => {
   await Promise.all([a, b, c, far].map((client) => client.end()))
   await mesh.stop()

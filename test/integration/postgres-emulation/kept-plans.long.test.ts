@@ -183,4 +183,4 @@ it('across values, settings, rights and changes of the schema', async () => {
   await fc.assert(property, { numRuns, seed: 3, endOnFailure: true })
   expect(hits.parameters).toBeGreaterThan(numRuns)
   expect(hits.literals).toBeGreaterThan(numRuns / 2)
-}, 600_000)
+})

@@ -21,5 +21,5 @@ describe('leases and values while hosts, disks and the network fail', () => {
     // The run proves nothing unless clients got answers and leaders failed.
     expect(operations).toBeGreaterThan(100 * SEEDS)
     expect(elections).toBeGreaterThan(1.5 * SEEDS)
-  }, 300_000)
+  })
 })

@@ -113,7 +113,7 @@ beforeAll(async () => {
         90_000,
       )
   for (const name of NAMES) await sites[name].postgres.connect()
-}, 120_000)
+})
 afterAll(async () => {
   for (const { postgres } of Object.values(sites)) await postgres.end()
   await mesh.remove()

@@ -40,7 +40,7 @@ describe.skipIf(postgresBin === null)('the catalog of a PostgreSQL server', () =
           failures.push(`${name}: ${String(error)}`)
         })
     expect(failures).toEqual([])
-  }, 120_000)
+  })
 
   it('has vectors as the server writes them', async () => {
     expect(

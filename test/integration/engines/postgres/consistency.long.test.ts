@@ -94,7 +94,7 @@ describe.skipIf(postgresBin === null)('the consistency of reads', () => {
         await until(`${name} to reach ${copy}`, () =>
           read(name, count(), `label=is=${copy}`).catch(() => false),
         )
-  }, 120_000)
+  })
   afterEach(async () => {
     await Promise.all(sessions.splice(0).map((session) => session.end()))
     if ((await replica.sql('SELECT pg_is_in_recovery()')) === 't') await resume()

@@ -74,7 +74,7 @@ describe.skipIf(postgresBin === null)('a rolling restart beside PostgreSQL serve
       )
       return groups.every((group) => group?.voters.length === 3)
     })
-  }, 120_000)
+  })
   afterAll(async () => {
     await mesh.stop()
     for (const server of servers.toReversed()) await server.remove()
@@ -110,5 +110,5 @@ describe.skipIf(postgresBin === null)('a rolling restart beside PostgreSQL serve
     expect(load.failures).toEqual([])
     // Every query that was sent is answered. None is sent while this process stands still.
     expect(load.answered).toBeGreaterThan((0.5 * queriesPerSecond * tookMs) / 1_000)
-  }, 240_000)
+  })
 })

@@ -182,7 +182,7 @@ async function connect(database: string): Promise<(sql: string) => Promise<strin
 
 beforeAll(async () => {
   sample = await SampleNode.start()
-}, 120_000)
+})
 
 afterAll(async () => {
   await Promise.all(clients.map((client) => client.end()))

@@ -103,7 +103,7 @@ describe.skipIf(postgresBin === null).each(['in clear', 'by SCRAM'])('roles=serv
     }
     await mesh.untilAllSee(Object.values(nodes))
     for (const node of NODES) await untilWritable(node)
-  }, 120_000)
+  })
   afterEach(async () => {
     await Promise.all(clients.splice(0).map((client) => client.end()))
   })

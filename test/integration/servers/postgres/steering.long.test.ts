@@ -53,7 +53,7 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     ])
     entry = await start('entry')
     await mesh.untilAllSee([beside, entry])
-  }, 120_000)
+  })
   afterEach(async () => {
     for (const { database } of (await beside.status()).pauses ?? [])
       await beside.rdb(['db:resume', database])
@@ -203,7 +203,7 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     for (const client of open)
       expect((await client.query('SHOW work_mem')).rows).toEqual([{ work_mem: '7MB' }])
     await library.close()
-  }, 120_000)
+  })
 
   it('lets transactions and pinned sessions go on, and names them', async () => {
     const busy = await logIn(entry, 'busy\u001b[2J')
