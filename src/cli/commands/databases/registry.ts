@@ -19,7 +19,6 @@ import { thresholdFlag } from '../../flag-values.ts'
 import { counted } from '../../output/format.ts'
 import { changedSettingExitCode, changedSettingText } from '../settings/settings-text.ts'
 import { archiveUrl } from '../../../databases/archive/options.ts'
-import { copyKind } from '../../output/state-text.ts'
 
 export interface RegistryFlags extends ViewFlags {
   readonly save: boolean
@@ -266,13 +265,13 @@ function entryOf(path: string, flags: RegisterFlags, cwd: string): DatabaseEntry
 
 function registeredText({ name, node, database, otherNodes }: RegistryView): string {
   if (database === null) return `${name} is registered.\n`
-  const { engine, ready, path } = database
+  const { role, engine, ready, path } = database
   const others = otherNodes.length === 0 ? '' : `Also served by ${otherNodes.join(', ')}.\n`
   const servers = database.servers?.map(
     (server) => `${server.address} (${server.ready ? server.role : 'no answer'})`,
   )
   if (servers !== undefined) return `${node} serves ${name} from ${servers.join(', ')}.\n${others}`
-  return `${node} serves ${name} (${copyKind(database)}, ${engine}${ready ? '' : ', not ready yet'}) from ${path}.\n${others}`
+  return `${node} serves ${name} (${role}, ${engine}${ready ? '' : ', not ready yet'}) from ${path}.\n${others}`
 }
 
 export function unregisteredText({ name, node, otherNodes, ended }: RegistryView): string {

@@ -206,7 +206,7 @@ describe('db:register', () => {
       code: 0,
       stderr: '',
       stdout:
-        'local1 serves users (read-only, duckdb) from /nil/users.\nAlso served by remote1.\nSaved in /nil/reedbase.yaml.\n',
+        'local1 serves users (replica, duckdb) from /nil/users.\nAlso served by remote1.\nSaved in /nil/reedbase.yaml.\n',
     })
     expect(process.requests).toEqual([
       {
