@@ -16,6 +16,7 @@ const folder = mkdtempSync(join(tmpdir(), 'r'))
 process.env.XDG_RUNTIME_DIR = folder
 process.env.REEDBASE_POSTGRES_LISTEN = 'off'
 
+// A node that is just ending may still write there.
 afterAll(() => {
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(folder, { recursive: true, force: true, maxRetries: 10 })
 })
