@@ -17,6 +17,7 @@ import { GROWTH_MAX, type Row, ROWS } from './rows.ts'
 const TABLE = `CREATE TABLE items (id int PRIMARY KEY, n int, name text);
   INSERT INTO items SELECT i, 0, 'item' FROM generate_series(1, 1000) AS t (i)`
 const READS = 300
+const ROUNDS = 3
 /** Work in the background makes no function reach this many calls for each read. */
 const ALWAYS = 0.9
 
@@ -78,7 +79,17 @@ async function count(row: Row, port: number, folder: string): Promise<void> {
   await read(port, clients)
   await takeCalls(folder)
   await read(port, clients)
-  const functions = await takeCalls(folder)
+  let functions = await takeCalls(folder)
+  // A slow moment adds periodic work. What every read needs shows in each round.
+  for (let round = 1; round < ROUNDS; round++) {
+    await read(port, clients)
+    const again = Map.groupBy(await takeCalls(folder), ([name]) => name)
+    functions = functions.flatMap(([name, calls]) => {
+      // The node and its engine process can each have a function of one name.
+      const other = again.get(name)?.shift()
+      return other === undefined ? [] : [[name, Math.min(calls, other[1])] as const]
+    })
+  }
   await Promise.all(clients.map((client) => client.end()))
   const calls = functions.reduce((sum, [, each]) => sum + each, 0)
   const text = `${row.name}: ${calls} calls of ${functions.length} functions, recorded ${row.calls}`
