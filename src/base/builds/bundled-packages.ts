@@ -9,7 +9,7 @@ import type { Log } from '../log.ts'
 import { dependenciesOf, manifestOf } from './build-files.ts'
 import { installedAt } from './kept-build.ts'
 
-/** The build writes the versions of each bundled package there. */
+/** The file in which the build lists the versions of the bundled packages. */
 export const BUNDLED_VERSIONS_FILE = 'dist/bundle/packages.json'
 
 export interface PackagesNotice {
@@ -22,7 +22,7 @@ interface UnusedPackage {
   readonly name: string
   readonly installed: string
   readonly bundled: readonly string[]
-  /** The package pins these, so only an override changes them. Others drift with each release. */
+  /** A direct dependency is pinned, so a different version means that the user overrode it. */
   readonly isDirect: boolean
 }
 
@@ -58,7 +58,7 @@ function findUnusedPackages(root: string): UnusedPackage[] {
   const text = readFileSync(join(root, BUNDLED_VERSIONS_FILE), 'utf8')
   const versions = new Map(Object.entries(JSON.parse(text) as Record<string, string[]>))
   const found = new Map<string, string | null>()
-  // Node's own search would make the start a tenth longer.
+  // A cached search of node_modules: `findPackage` would make a node's start a tenth longer.
   const find = (name: string, folder: string): string | null => {
     const path = `${folder}/node_modules/${name}`
     if (!found.has(path)) {

@@ -82,7 +82,7 @@ export class UnixSocket {
     await rm(this.path, { force: true })
   }
 
-  /** Takes the name whenever it leads to nobody. Nothing announces the crash of its holder. */
+  /** Polls the clients' socket, and points it at this node if its node has crashed. */
   async #watch(): Promise<void> {
     const { signal } = this.#left
     let hasWarned = false
@@ -98,7 +98,7 @@ export class UnixSocket {
       }
   }
 
-  /** Returns whether the socket at the name refuses connections. */
+  /** Deletes the socket of a crashed node. Returns whether clients were being refused. */
   async #removeDeadHolder(): Promise<boolean> {
     const holder = await this.#holder()
     const path = holder === null ? this.path : join(this.#folder, holder)
@@ -107,7 +107,7 @@ export class UnixSocket {
     return true
   }
 
-  /** The own name of the node that the socket leads to; null if it leads to none. */
+  /** Returns the name of the node's socket that clients now reach; null if they reach none. */
   async #holder(): Promise<string | null> {
     const inode = await inodeOf(this.path)
     if (inode === null) return null

@@ -10,7 +10,7 @@ import {
 
 export { S3 } from '@aws-sdk/client-s3'
 
-/** Reads the region from AWS's variables or profile. The client would also ask the network. */
+/** Reads the region from AWS's variables or profile, without asking EC2's metadata service. */
 export function findRegion(): Promise<string> {
   return loadConfig(
     {

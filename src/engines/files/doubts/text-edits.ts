@@ -2,7 +2,7 @@
 
 export type TextEdit = (text: string) => string
 
-/** A client could make any other regular expression slow. */
+/** Matches a regular expression for one character. Running any other could stall the node. */
 const ONE_CHARACTER =
   /^(?:\[\^?(?:[^\\[\]]|\\[^a-zA-Z0-9]|\\[ds])+\]|\\[Dds$.]|[^\\[\]().*+?^$|{}])\+?$/
 

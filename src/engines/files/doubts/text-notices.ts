@@ -39,7 +39,7 @@ export function textNotice(place: TextPlace, finding: string): TableNotice {
   }
 }
 
-/** No setting converts a column that has such cells. */
+/** Warns of cells such as `#DIV/0!`. It does not advise `convertText`, which fails on them. */
 export function strayCellNotice(place: TextPlace, { strays }: Cells): TableNotice {
   const { column, label } = place
   const cells = quoted([...strays.keys()])

@@ -435,7 +435,7 @@ class Tracer {
       return second.flatMap(({ literal }) => given('literal', exampleOf(literal)))
     const rest = operands.slice(isMethod ? 0 : 1)
     const format = constantOf(nodeOf(rest[0]))
-    // These parts must not ask for a leading zero, which strptime does not need.
+    // The example date has 11 for day, month and hour, so that leading zeros play no part.
     if (
       format !== undefined &&
       (name === 'try_strptime' || (name === 'strptime' && this.#tries > 0))
