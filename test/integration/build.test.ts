@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { softwareVersion } from '../../src/base/version.ts'
-import { runRdb, TestMesh } from '../support/processes/nodes.ts'
+import { runRdb, TestMesh, until } from '../support/processes/nodes.ts'
 
 const repository = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -62,7 +62,8 @@ describe('a build', () => {
     expect(await node.members()).toMatchObject([
       { record: { softwareVersion, softwareBuild: build } },
     ])
-    const metrics = await fetch(new URL('/metrics', (await node.status()).http ?? ''))
+    const http = await until('the HTTP address', async () => (await node.status()).http)
+    const metrics = await fetch(new URL('/metrics', http))
     expect(await metrics.text()).toContain(
       `reedbase_info{version="${softwareVersion}",build="${build}",`,
     )

@@ -38,7 +38,7 @@ beforeAll(async () => {
   await node.ready()
   const address = await until('the servers', async () => (await node.status()).postgres)
   port = Number(address.split(':')[1])
-  url = (await node.status()).http ?? ''
+  url = await until('the HTTP address', async () => (await node.status()).http)
 })
 afterAll(async () => {
   await Promise.all(clients.map((client) => client.end()))
