@@ -11,15 +11,16 @@ process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(
 const long = 'test/**/*.long.test.ts'
 const root = 'test/**/*.root.test.ts'
 const quiet = 'test/**/*.quiet.test.ts'
-const pure = 'test/{unit,simulation,conformance}/**/+([^.]).test.ts'
+const short = 'test/**/+([^.]).test.ts'
+const alone = 'test/**/*.alone.test.ts'
 const patient = { testTimeout: 900_000, hookTimeout: 900_000 }
 
 export default defineConfig({
   test: {
     pool: 'forks',
-    // Tests wait much of their time for processes and protocols, so run twice as many workers as a
-    // small machine has processors.
-    maxWorkers: 4,
+    // Tests wait part of their time for processes and protocols, so run one more worker than a
+    // small machine has processors. Each further one would load and compile the sources again.
+    maxWorkers: 3,
     // Keeps transformed modules between runs, which halves the import time of the test files.
     experimental: { fsModuleCache: true },
     // These limits only end tests that hang. A slow machine must stay well below them.
@@ -32,8 +33,8 @@ export default defineConfig({
     setupFiles: ['test/support/run/own-runtime-folder.ts', 'test/support/unexpected-errors.ts'],
     projects: [
       // These share a module graph: loading it for each file takes longer than the tests.
-      { name: 'pure', include: [pure], isolate: false },
-      { name: 'real', include: ['test/**/*.test.ts'], exclude: [pure, long, root, quiet] },
+      { name: 'short', include: [short], isolate: false },
+      { name: 'alone', include: [alone] },
       { name: 'long', include: [long], ...patient },
       { name: 'root', include: [root], ...patient },
       { name: 'quiet', include: [quiet], ...patient, maxWorkers: 1, sequence: { groupOrder: 1 } },
