@@ -110,9 +110,12 @@ export async function openSourceTable(
   })
 }
 
-/** An import sorts nothing, so text such as `99 min` is no doubt. Words among numbers are one. */
-function isDoubtOfImport({ isDoubt = false, kind, message }: TableNotice): boolean {
-  return isDoubt && (!TEXT_KINDS.includes(kind) || message.includes(STRAY_CELLS))
+/**
+ * An import sorts nothing, so text such as `99 min` is no doubt. Words among numbers are one, and
+ * so is a row that may be no data, which belongs to no column.
+ */
+function isDoubtOfImport({ isDoubt = false, kind, message, column }: TableNotice): boolean {
+  return isDoubt && (!TEXT_KINDS.includes(kind) || column === null || message.includes(STRAY_CELLS))
 }
 
 /** An import reads no configuration file. */

@@ -54,6 +54,15 @@ it('doubts words among numbers, but not a whole column of quantities', async () 
   expect(await doubts('counts', ['99', '142', '8', 'oops'])).toEqual(['stray-text'])
 })
 
+it('doubts a row that may be no data', async () => {
+  const path = join(node.folder, 'scales.csv')
+  await writeFile(path, 'weight,length\nkg,cm\n12,30\n7,41\n19,8\n4,55\n')
+  const { warnings } = await node.import(path, 'scales')
+  expect(warnings.map(({ message }) => message)).toContainEqual(
+    expect.stringContaining('It may be a line of units'),
+  )
+})
+
 it('appends an empty JSON Lines file', async () => {
   const path = join(node.folder, 'none.jsonl')
   await writeFile(path, '')
