@@ -19,6 +19,7 @@ import { readToEnd } from '../../../../src/query-protocol/results/encoded-result
 import { ResultCursor } from '../../../../src/postgres-emulation/engine-session/mesh/result-cursor.ts'
 import { collect } from '../../../support/collect.ts'
 import { silentLog } from '../../../support/log.ts'
+import { hasEnded } from '../../../support/processes/has-ended.ts'
 import { TestMesh, until } from '../../../support/processes/nodes.ts'
 
 const { signal } = new AbortController()
@@ -292,9 +293,16 @@ describe('a node', () => {
     try {
       await query('INSERT INTO t VALUES (10)')
       const next = await make('new.duckdb', 2)
-      process.kill(Number(enginePid()), 'SIGKILL')
-      await until('the end of the engine', () => enginePid() === '')
-      fs.renameSync(next, path)
+      const killed = Number(enginePid())
+      // A running node could start the next engine before the file is replaced.
+      process.kill(pid, 'SIGSTOP')
+      try {
+        process.kill(killed, 'SIGKILL')
+        await until('the end of the engine', () => hasEnded(killed))
+        fs.renameSync(next, path)
+      } finally {
+        process.kill(pid, 'SIGCONT')
+      }
       await untilDays('2')
       fs.renameSync(await make('new.duckdb', 3), path)
       await untilDays('3')
