@@ -32,7 +32,7 @@ export default defineConfig({
     globalSetup: 'test/support/run/temporary-folder.ts',
     setupFiles: ['test/support/run/own-runtime-folder.ts', 'test/support/unexpected-errors.ts'],
     projects: [
-      // These share a module graph: loading it for each file takes longer than the tests.
+      // Short tests share their modules: loading them for each file takes longer than the tests.
       { name: 'short', include: [short], isolate: false },
       { name: 'alone', include: [alone] },
       { name: 'long', include: [long], ...patient },

@@ -80,7 +80,7 @@ async function count(row: Row, port: number, folder: string): Promise<void> {
   await takeCalls(folder)
   await read(port, clients)
   let functions = await takeCalls(folder)
-  // A slow moment adds periodic work. What every read needs shows in each round.
+  // Timers add calls to a slow round, so keep each function's lowest count of all rounds.
   for (let round = 1; round < ROUNDS; round++) {
     await read(port, clients)
     const again = Map.groupBy(await takeCalls(folder), ([name]) => name)

@@ -111,8 +111,8 @@ export async function openSourceTable(
 }
 
 /**
- * An import sorts nothing, so text such as `99 min` is no doubt. Words among numbers are one, and
- * so is a row that may be no data, which belongs to no column.
+ * Whether an import warns of a notice. It sorts nothing, so text such as `99 min` needs no warning.
+ * Words among numbers do, and so does a line of units or a second header, which has no column.
  */
 function isDoubtOfImport({ isDoubt = false, kind, message, column }: TableNotice): boolean {
   return isDoubt && (!TEXT_KINDS.includes(kind) || column === null || message.includes(STRAY_CELLS))
