@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { constants } from 'node:fs'
-import { access, link, readdir, rename, rm, stat, symlink } from 'node:fs/promises'
+import { access, link, readdir, readlink, rename, rm, stat, symlink } from 'node:fs/promises'
 import type { Server } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -50,12 +50,11 @@ export class UnixSocket {
   /** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE */
   async open(server: Server, isShared: boolean): Promise<void> {
     await checkSocketFolder(this.#folder)
-    const isOfNode = (await this.#holder()) !== null
     // A socket to which the node may not connect can be in use, too.
     const isFree =
       (await inodeOf(this.path)) === null ||
       (await connectOnce({ path: this.path }, PROBE_MS)) === 'refused'
-    if (!isFree && !(isShared && isOfNode))
+    if (!isFree && !(isShared && (await this.#isOfNode())))
       throw new MeshError('ERR_PORT_BUSY', `another program listens at ${this.path}`, {
         nextStep: 'Stop that program, or choose another folder with --postgres-socket-dir.',
       })
@@ -89,6 +88,11 @@ export class UnixSocket {
     while (await delay(WATCH_MS, true, { signal, ref: false }).catch(() => false))
       try {
         if ((await this.#holder()) === this.#name) continue
+        const obstacle = await this.#findObstacle()
+        if (obstacle !== null) {
+          const nextStep = 'Give the node a folder of its own that lasts, and restart it.'
+          return this.#log.warn({ nextStep }, `The node has lost ${this.path}: ${obstacle}`)
+        }
         if (!(await this.#removeDeadHolder()) && (await inodeOf(this.path)) !== null) continue
         await this.#leadTo(this.#name)
         this.#log.info({ path: this.path }, `${this.path} led to no node, and now leads here`)
@@ -96,6 +100,22 @@ export class UnixSocket {
         if (!hasWarned) this.#log.warn({ err }, `${this.path} could not be taken over`)
         hasWarned = true
       }
+  }
+
+  /** Says why this node must never take the clients' socket again; null if it may. */
+  async #findObstacle(): Promise<string | null> {
+    if ((await inodeOf(join(this.#folder, this.#name))) === null) return 'its socket was deleted'
+    // The clients of a PostgreSQL server must not reach this node while that server restarts.
+    const inode = await inodeOf(this.path)
+    const isOther = !(await this.#isOfNode()) && (await isListening(this.path))
+    // Nodes may have passed the name on between these questions.
+    return isOther && inode === (await inodeOf(this.path)) ? 'another program listens there' : null
+  }
+
+  /** In a folder that the node cannot list, a hard link is known only by its second name. */
+  async #isOfNode(): Promise<boolean> {
+    const links = (await stat(this.path).catch(() => null))?.nlink ?? 0
+    return links > 1 || (await this.#holder()) !== null
   }
 
   /** Deletes the socket of a crashed node. Returns whether clients were being refused. */
@@ -118,7 +138,10 @@ export class UnixSocket {
 
   async #namesOfNodes(): Promise<string[]> {
     // The node may be allowed to write to the folder, but not to list it.
-    const names = await readdir(this.#folder).catch(() => [this.#name])
+    const names = await readdir(this.#folder).catch(async () => [
+      this.#name,
+      await readlink(this.path).catch(() => ''),
+    ])
     return names.filter((name) => name.startsWith(this.#prefix))
   }
 
