@@ -1,5 +1,6 @@
 /** Parses the command line, runs the command, and reports errors with their exit codes. */
 import { Command, CommanderError } from 'commander'
+import { maskPasswords } from '../base/options/values.ts'
 import { commandNames, unknownCommandText, withJoinedName } from './command-names.ts'
 import { commandGroups, completeCommand } from './commands/list.ts'
 import { type CliContext, Exit, OutputClosed } from './context.ts'
@@ -56,7 +57,7 @@ async function createProgram(
       outputError: (text, writeErr) => {
         const isUnknown = text.startsWith('error: unknown')
         const code = isUnknown ? 'ERR_OPTION_UNKNOWN' : 'ERR_OPTION_INVALID'
-        writeErr(text.replace('\n', ` (${code})\n`))
+        writeErr(maskPasswords(text).replace('\n', ` (${code})\n`))
       },
       getOutHelpWidth: () => Math.max(80, context.stdout.columns()),
       getErrHelpWidth: () => Math.max(80, context.stderr.columns()),

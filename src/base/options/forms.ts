@@ -129,6 +129,11 @@ export const url: Form<string> = {
     typeof value === 'string' && /^https?:\/\/[^\s]{1,2000}$/.test(value) && URL.canParse(value)
       ? value
       : null,
+  // The path of a webhook is its secret.
+  problemOf: (value) =>
+    typeof value === 'string'
+      ? `is ${JSON.stringify(value.replace(/(?<=[^/:])[/?].+/s, '/…'))}; it takes ${url.allowed}`
+      : null,
 }
 export const onOff: Form<boolean> = {
   placeholder: null,

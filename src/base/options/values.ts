@@ -101,9 +101,10 @@ function isHost(value: string): boolean {
   )
 }
 
-/** Hides the passwords of URLs in a text for people, mistyped URLs included. */
+/** Hides passwords and invitations in a text for people, also where they are mistyped. */
 export function maskPasswords(text: string): string {
   return text
     .replace(/((?:\/\/|postgres(?:ql)?:\/?)[^\s:@/"]*):[^\s"]*@/gi, '$1:…@')
-    .replace(/([?&]password=)[^\s&"]*/gi, '$1…')
+    .replace(/(\b(?:ssl)?(?:pas+w(?:or)?d|pwd)=)[^\s&"]*/gi, '$1…')
+    .replace(/invite-[\w-]{48,}/g, 'invite-…')
 }

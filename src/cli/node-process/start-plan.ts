@@ -79,7 +79,7 @@ function databaseOf(source: string, cwd: string): string {
 
 /** Uses a pattern, because the URL class cannot parse a URL with several hosts. */
 function nameOfUrl(url: string): string {
-  return cleanName(/^[a-z]+:\/\/[^/?]*\/([^?]*)/i.exec(url)?.[1] ?? '')
+  return cleanName(/^[a-z]+:\/\/[^/?]*\/(.*?)(?:\?|[&;,]password=|$)/i.exec(url)?.[1] ?? '')
 }
 
 function nameOfPath(path: string, cwd: string): string {

@@ -1,7 +1,15 @@
 /** Formats errors as text: the message, a database server's detail, and the next step. */
-import { toMeshError, ERRORS, MeshError } from '../../base/errors.ts'
+import { type ErrorCode, toMeshError, ERRORS, MeshError } from '../../base/errors.ts'
+import { maskPasswords } from '../../base/options/values.ts'
 import { DEBUG_ENV } from '../../node/config/table.ts'
 import type { CliContext } from '../context.ts'
+
+/** These errors repeat an argument, which may be a secret in the wrong place. */
+const OF_ARGUMENTS: readonly ErrorCode[] = [
+  'ERR_OPTION_UNKNOWN',
+  'ERR_OPTION_INVALID',
+  'ERR_DATABASE_PATH',
+]
 
 export function errorExitCode(error: unknown): number {
   return error instanceof MeshError ? error.exitCode : ERRORS.ERR_INTERNAL.exitCode
@@ -19,5 +27,6 @@ export function errorText(
   const stack = isDebugging && error instanceof Error ? `${error.stack ?? ''}\n` : ''
   const { detail } = details
   const more = typeof detail === 'string' ? `${stderr.style('dim', 'detail:')} ${detail}\n` : ''
-  return `${stderr.style('red', 'error:')} ${message} (${code})\n${more}${stderr.style('dim', 'next:')} ${nextStep}${hint}\n${stack}`
+  const text = `${stderr.style('red', 'error:')} ${message} (${code})\n${more}${stderr.style('dim', 'next:')} ${nextStep}${hint}\n${stack}`
+  return OF_ARGUMENTS.includes(code) ? maskPasswords(text) : text
 }

@@ -67,11 +67,11 @@ const PASSWORD_STEP =
   'Process listings show command lines. Put the password into a file named by ?passfile=/path or PGPASSFILE (mode 0600, lines of host:port:database:user:password), or into PGPASSWORD.'
 
 /**
- * Whether the text looks like a URL, even in capitals, with a missing slash or another scheme. If
- * it were taken for a path, messages would repeat it with its password.
+ * Whether the text is meant as a URL, even in capitals or quotes, with a missing slash or another
+ * scheme, or as libpq's keywords. If it were taken for a path, messages would repeat its password.
  */
 export function isUrl(path: string): boolean {
-  return /^\s*(?:[a-z][a-z0-9+.-]*:\/\/|postgres(?:ql)?:)/i.test(path)
+  return /^\s*["']?(?:jdbc:|[a-z][a-z0-9+.-]*:\/\/|postgres(?:ql)?:)|\spassword\s*=/i.test(path)
 }
 
 /**
@@ -90,7 +90,7 @@ export function parseConnectionTarget(database: string, url: string): Connection
   } catch (error) {
     throw refuse((error as RangeError).message)
   }
-  if ('password' in given || 'sslpassword' in given) throw refuse('holds a password', PASSWORD_STEP)
+  if (holdsPassword(given)) throw refuse('holds a password', PASSWORD_STEP)
   const {
     connections,
     pool = 'transaction',
@@ -145,6 +145,12 @@ export function parseConnectionTarget(database: string, url: string): Connection
     ],
     choice: { found: null },
   }
+}
+
+/** With a wrong separator before it, a password becomes part of another parameter. */
+function holdsPassword(parameters: ConnectionParameters): boolean {
+  const isMisplaced = Object.values(parameters).some((value) => /[?&;]password=/i.test(value))
+  return isMisplaced || 'password' in parameters || 'sslpassword' in parameters
 }
 
 /**

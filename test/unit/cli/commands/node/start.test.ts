@@ -222,6 +222,26 @@ describe('start', () => {
     expect(process.listensForSignals).toBe(false)
   })
 
+  const invitation = `invite-${'s3cret'.repeat(20)}`
+  it.each([
+    ['--db', 'a=postgres://app@h/d&password=s3cret'],
+    ['--db', 'a=postgres://app@h/d,password=s3cret'],
+    ['--db', 'a=postgres://h/d?user=app?password=s3cret'],
+    ['--db', 'a=jdbc:postgresql://h/d?user=app&password=s3cret'],
+    ['--db', 'a=host=h user=app password=s3cret'],
+    ['--db', 'a="postgres://app:s3cret@h/d"'],
+    ['postgres://app@h/d&password=s3cret', '--background'],
+    ['--alerts-webhook', 'htps://h/hook/s3cret'],
+    ['--seed', invitation],
+    ['--join', ` ${invitation}`],
+    [`--jion=${invitation}`, '--background'],
+    [invitation, '--background'],
+  ])('repeats no secret of %s %s', async (...args) => {
+    const { stderr } = await new FakeProcess({ cwd }).run('start', ...args)
+    expect(stderr).toMatch(/^error: .*\(ERR_(OPTION_\w+|DATABASE_PATH)\)/)
+    expect(stderr).not.toContain('s3cret')
+  })
+
   it('refuses an invalid option before it starts anything', async () => {
     expect(await new FakeProcess({ cwd }).run('start', '--listen', 'here')).toMatchObject({
       code: 2,
