@@ -116,6 +116,7 @@ async function bundle(paths, plugins = []) {
       Object.entries(paths).map(([name, path]) => [name, join(dist, path)]),
     ),
     platform: 'node',
+    checks: { bundlerTimings: false },
     external: (id) => UNBUNDLED_PACKAGES.some((name) => `${id}/`.startsWith(`${name}/`)),
     plugins: [entrySources, ownPlaces, withoutSchemas, ...plugins],
   })

@@ -32,6 +32,7 @@ export function withJoinedName(args: readonly string[]): readonly string[] {
 /** Describes an unknown command, with those that the user may mean. `next` is the word after it. */
 export function unknownCommandText(given: string, next = ''): string {
   const unknown = `unknown command ${JSON.stringify(given)}`
+  if (/^\.{0,2}\//.test(given)) return `${unknown}; to serve that path, put start before it`
   const name = given.replace(/:$/, '')
   if (families.includes(name)) {
     const meant = nearestOf(name, next)

@@ -103,6 +103,9 @@ interface Manifest {
   readonly version: string
   readonly dependencies?: object
   readonly optionalDependencies?: object
+  readonly overrides?: object
+  readonly resolutions?: object
+  readonly pnpm?: { readonly overrides?: object }
 }
 
 export function manifestOf(folder: string): Manifest {

@@ -16,19 +16,26 @@ export interface PackagesNotice {
   readonly level: 'info' | 'warn'
   readonly text: string
   readonly nextStep: string
+  /** All differences. The text may only count those that came by themselves. */
+  readonly packages: readonly string[]
 }
 
 interface UnusedPackage {
   readonly name: string
   readonly installed: string
   readonly bundled: readonly string[]
-  /** A direct dependency is pinned, so a different version means that the user overrode it. */
-  readonly isDirect: boolean
+  /** Direct dependencies are pinned, so only the user changes them. Others also drift. */
+  readonly isOverridden: boolean
 }
+
+/** Dozens of indirect packages differ in a fresh installation, and would bury other warnings. */
+const DRIFTED_NAMED_MAX = 3
 
 export function logUnusedPackages(log: Pick<Log, 'info' | 'warn'>): void {
   const notice = unusedPackagesNotice()
-  if (notice !== null) log[notice.level]({ nextStep: notice.nextStep }, notice.text)
+  if (notice === null) return
+  const { level, text, ...fields } = notice
+  log[level](fields, text)
 }
 
 /** Names the installed packages that differ from the bundled ones; null if none does. */
@@ -36,21 +43,42 @@ export function unusedPackagesNotice(root = installedAt()): PackagesNotice | nul
   try {
     const unused = root === null ? [] : findUnusedPackages(root)
     if (unused.length === 0) return null
-    const texts = unused.map(
-      ({ name, installed, bundled }) => `${name} ${bundled.join(' and ')}, not ${installed}`,
-    )
+    const overridden = describe(unused.filter(({ isOverridden }) => isOverridden))
+    const drifted = describe(unused.filter(({ isOverridden }) => !isOverridden))
+    const counted = `${drifted.length} indirect ones, which rdb logs --json lists`
+    const named = [...overridden, ...(drifted.length > DRIFTED_NAMED_MAX ? [counted] : drifted)]
     return {
-      level: unused.some(({ isDirect }) => isDirect) ? 'warn' : 'info',
-      text: `The node runs its bundled packages, not the installed ones: ${[...new Set(texts)].join('; ')}.`,
+      level: overridden.length > 0 ? 'warn' : 'info',
+      text: `The node runs its bundled packages, not the installed ones: ${named.join('; ')}.`,
       nextStep: 'If you need the installed versions, build the package with them: see SECURITY.md.',
+      packages: [...overridden, ...drifted],
     }
   } catch (error) {
     return {
       level: 'warn',
       text: `The installed packages cannot be compared with the bundled ones: ${errorMessage(error)}`,
       nextStep: 'Let the installation finish, or repeat it.',
+      packages: [],
     }
   }
+}
+
+function describe(packages: readonly UnusedPackage[]): string[] {
+  const texts = packages.map(
+    ({ name, installed, bundled }) => `${name} ${bundled.join(' and ')}, not ${installed}`,
+  )
+  return [...new Set(texts)]
+}
+
+/** Returns the names in the overrides of the project that has installed this package. */
+function overridesAround(root: string): Set<string> {
+  const [project = root] = root.split('/node_modules/')
+  // A global installation has no project.
+  if (!existsSync(join(project, 'package.json'))) return new Set()
+  const { overrides, resolutions, pnpm } = manifestOf(project)
+  // The keys of npm, Yarn and pnpm may have parents and versions around the name.
+  const text = JSON.stringify([overrides, resolutions, pnpm?.overrides])
+  return new Set(text.match(/(?:@[a-z][\w.-]*\/)?[a-z][\w.-]*(?=(?:@[^"]*)?":)/gi))
 }
 
 /** Lists the installed packages in whose place another version runs. */
@@ -72,6 +100,7 @@ function findUnusedPackages(root: string): UnusedPackage[] {
     dependenciesOf(manifest).flatMap((name) => find(name, folder) ?? [])
   const direct = new Set(foldersBelow(root))
   const folders = new Set(direct)
+  const overrides = overridesAround(root)
   const unused: UnusedPackage[] = []
   // The loop also visits the folders that it adds.
   for (const folder of folders) {
@@ -80,7 +109,12 @@ function findUnusedPackages(root: string): UnusedPackage[] {
     const bundled = versions.get(name)
     if (bundled === undefined) continue
     if (!bundled.includes(installed))
-      unused.push({ name, installed, bundled, isDirect: direct.has(folder) })
+      unused.push({
+        name,
+        installed,
+        bundled,
+        isOverridden: direct.has(folder) || overrides.has(name),
+      })
     for (const below of foldersBelow(folder, manifest)) folders.add(below)
   }
   return unused

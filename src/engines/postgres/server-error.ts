@@ -57,13 +57,19 @@ export function isConnectionLost(error: unknown): boolean {
   )
 }
 
+function faultOf(code: string): string {
+  // A file of the node is at fault, such as its password file.
+  if (code === 'ERR_DATABASE_PATH') return 'cannot be used'
+  return LOGIN_REFUSED.test(code) ? "refuses the node's login" : 'does not answer'
+}
+
 /** Returns the error for a database whose server is unreachable, or refuses the node. */
 export function unreachableError(
   database: string,
   { failure, cause }: { readonly failure: string | null; readonly cause: unknown },
 ): MeshError {
   const sqlState = codeOf(cause)
-  const fault = LOGIN_REFUSED.test(sqlState) ? "refuses the node's login" : 'does not answer'
+  const fault = faultOf(sqlState)
   return new MeshError(
     'ERR_NOT_SERVING',
     `The database server of ${database} ${fault}${failure === null ? '' : `: ${failure}`}.`,

@@ -53,9 +53,10 @@ export class Clients {
     this.#guesses = new Guesses(clock)
     this.#decoySecret = users.decoySecret ?? randomBytes(32)
     this.#warnings = new WarningDigest(clock, () => {
+      const reasons = Object.entries(this.#unlogged).map(([reason, count]) => `${count} ${reason}`)
       log.warn(
         { ...this.#unlogged, open: this.#connections.size },
-        'Closed connections of PostgreSQL clients; docs/METRICS.md explains the reasons at reedbase_postgres_connections_closed',
+        `Closed connections of PostgreSQL clients (${reasons.join(', ')}); docs/METRICS.md explains the reasons at reedbase_postgres_connections_closed`,
       )
       this.#unlogged = {}
     })

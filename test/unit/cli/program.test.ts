@@ -117,6 +117,7 @@ describe('rdb', () => {
     ['db:routing', '"db:routing"; choose db:routing:config'],
     ['help lease', '"lease"; choose lease:run or lease:list'],
     ['query', '"query"; did you mean db:query?'],
+    ['./sales', '"./sales"; to serve that path, put start before it'],
     ['leas', '"leas"; did you mean lease:run or lease:list?'],
     ['lease runn --wait 2s', '"lease runn"; did you mean lease:run?'],
     ['lease:lsit', '"lease:lsit"; did you mean lease:list?'],

@@ -6,7 +6,7 @@ import { STRATEGY_NAMES } from '../../../query-protocol/core/strategy-names.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { DatabaseFields } from '../../../node/mesh-settings/database-settings.ts'
-import { readNumber } from '../../../base/options/values.ts'
+import { maskPasswords, readNumber } from '../../../base/options/values.ts'
 import type {
   DatabaseEntry,
   RegistryProgress,
@@ -17,6 +17,7 @@ import type { CliContext, TextOutput } from '../../context.ts'
 import { changeDatabaseEverywhere, refuseWithEverywhere } from '../settings/everywhere.ts'
 import { thresholdFlag } from '../../flag-values.ts'
 import { counted } from '../../output/format.ts'
+import { warnOfUrl } from '../../output/start-warnings.ts'
 import { changedSettingExitCode, changedSettingText } from '../settings/settings-text.ts'
 import { archiveUrl } from '../../../databases/archive/options.ts'
 
@@ -120,6 +121,7 @@ export function configureRegister(command: Command, context: CliContext): void {
     ],
     look: async (node, flags: RegisterFlags, name: string, path: string) => {
       const entry = entryOf(path, flags, context.cwd)
+      await warnOfUrl(name, path, context)
       const { save, config } = flags
       if (flags.everywhere === true) {
         refuseWithEverywhere({ '--no-save': !save, '--config': config !== undefined })
@@ -271,7 +273,7 @@ function registeredText({ name, node, database, otherNodes }: RegistryView): str
     (server) => `${server.address} (${server.ready ? server.role : 'no answer'})`,
   )
   if (servers !== undefined) return `${node} serves ${name} from ${servers.join(', ')}.\n${others}`
-  return `${node} serves ${name} (${role}, ${engine}${ready ? '' : ', not ready yet'}) from ${path}.\n${others}`
+  return `${node} serves ${name} (${role}, ${engine}${ready ? '' : ', not ready yet'}) from ${maskPasswords(path)}.\n${others}`
 }
 
 export function unregisteredText({ name, node, otherNodes, ended }: RegistryView): string {

@@ -11,6 +11,7 @@ import { type CliContext, Exit } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { counted } from '../../output/format.ts'
+import { warnOfPackages } from '../../output/start-warnings.ts'
 import { addWhenOption, untilQuietHour, type WhenFlags } from '../../quiet-hour.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 import type { FlagChange } from '../../../node/config/start-flags.ts'
@@ -67,6 +68,7 @@ export function configureRestart(command: Command, context: CliContext): void {
       if (flags.status === true) return await showStatus(node, flags, context)
       if (flags.cancel === true) return await cancel(node, flags, context)
       const isRolling = flags.all === true || flags.nodes !== undefined
+      await warnOfPackages(context)
       if (!isRolling && (await isStopped(node)))
         return await startStopped(node, { ...flags, change }, context)
       if (flags.when === 'quiet') {

@@ -1,11 +1,7 @@
 /** `rdb start --background`: starts a node that outlives the command. */
-import { unusedPackagesNotice } from '../../../base/builds/bundled-packages.ts'
 import { MeshError } from '../../../base/errors.ts'
-import {
-  isUrl,
-  parseConnectionTarget,
-} from '../../../engines/postgres/connections/connection-target.ts'
-import { urlWarnings } from '../../../engines/postgres/target/url-warnings.ts'
+import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
+import { entriesOf } from '../../../databases/options.ts'
 import { checkFileOwners } from '../../../databases/local/configured-files.ts'
 import { inspectDatabasePath } from '../../../engines/duckdb/database-path.ts'
 import { loadNodeConfiguration } from '../../../node/config/options.ts'
@@ -16,6 +12,7 @@ import { argsOf, nodeLogName } from '../../node-process/start-file.ts'
 import type { StartPlan } from '../../node-process/start-plan.ts'
 import { listed } from '../../output/format.ts'
 import { listedDatabases, serverProblems } from '../../output/servers-text.ts'
+import { warnOfPackages, warnOfUrl } from '../../output/start-warnings.ts'
 import { showFetching } from '../databases/fetch-progress.ts'
 import { startInBackground } from './measurement.ts'
 
@@ -42,16 +39,8 @@ export async function startBackground(
     const node = new LocalNode(context, dataDir, signal)
     const args = argsOf(flags, { withSecrets: true })
     await startInBackground(node, { args, env, cwd }, context)
-    const packages = unusedPackagesNotice()
-    // The node has logged these, but its log is a file.
-    for (const { name, path } of options.databases)
-      if (isUrl(path))
-        for (const warning of urlWarnings(name, parseConnectionTarget(name, path)))
-          await stderr.write(`warning: ${warning}\n`)
-    if (packages !== null)
-      await stderr.write(
-        `${packages.level === 'warn' ? 'warning' : 'note'}: ${packages.text}\n  next: ${packages.nextStep}\n`,
-      )
+    await warnOfPackages(context)
+    for (const { name, path } of entriesOf(options)) await warnOfUrl(name, path, context)
     const followed = options.databases.filter(({ follow }) => follow !== undefined)
     // A terminal has one line for the progress.
     const remarks = await Promise.all(

@@ -144,7 +144,7 @@ describe.skipIf(postgresBin === null)(
       expect(
         (await open(server.url('postgres', `?passfile=${open4All}`))).refusal?.(),
       ).toMatchObject({
-        message: expect.stringContaining('may be read by others') as string,
+        message: expect.stringMatching(/cannot be used: .* may be read by others/) as string,
         nextStep: expect.stringContaining('0600') as string,
       })
       expect(

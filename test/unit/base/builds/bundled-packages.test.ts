@@ -4,21 +4,39 @@ import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { unusedPackagesNotice } from '../../../../src/base/builds/bundled-packages.ts'
 
-function noticeWith({ pg = '8.0.0', protocol = '1.0.0', pino = '1.0.0' }) {
-  const root = mkdtempSync(join(tmpdir(), 'reedbase-packages-'))
-  onTestFinished(() => rmSync(root, { recursive: true }))
+const INDIRECT = ['a', 'b', 'c', 'd']
+
+function noticeWith({
+  pg = '8.0.0',
+  protocol = '1.0.0',
+  pino = '1.0.0',
+  others = '1.0.0',
+  own = {},
+}) {
+  const project = mkdtempSync(join(tmpdir(), 'reedbase-packages-'))
+  onTestFinished(() => rmSync(project, { recursive: true }))
+  const each = (value: unknown) => Object.fromEntries(INDIRECT.map((name) => [name, value]))
   const files = {
-    'package.json': { dependencies: { alias: '*', pino: '*' } },
-    'dist/bundle/packages.json': { pg: ['8.0.0'], protocol: ['1.0.0'] },
-    'node_modules/alias/package.json': { name: 'pg', version: pg, dependencies: { protocol: '*' } },
-    'node_modules/protocol/package.json': { name: 'protocol', version: protocol },
-    'node_modules/pino/package.json': { name: 'pino', version: pino },
+    '../package.json': own,
+    'mesh/package.json': { dependencies: { alias: '*', pino: '*' } },
+    'mesh/dist/bundle/packages.json': { pg: ['8.0.0'], protocol: ['1.0.0'], ...each(['1.0.0']) },
+    'alias/package.json': {
+      name: 'pg',
+      version: pg,
+      dependencies: { protocol: '*', ...each('*') },
+    },
+    'protocol/package.json': { name: 'protocol', version: protocol },
+    'pino/package.json': { name: 'pino', version: pino },
+    ...Object.fromEntries(
+      INDIRECT.map((name) => [`${name}/package.json`, { name, version: others }]),
+    ),
   }
-  for (const [path, content] of Object.entries(files)) {
-    mkdirSync(dirname(join(root, path)), { recursive: true })
-    writeFileSync(join(root, path), JSON.stringify(content))
+  for (const [name, content] of Object.entries(files)) {
+    const path = join(project, 'node_modules', name)
+    mkdirSync(dirname(path), { recursive: true })
+    writeFileSync(path, JSON.stringify(content))
   }
-  return unusedPackagesNotice(root)
+  return unusedPackagesNotice(join(project, 'node_modules/mesh'))
 }
 
 it('says nothing of equal versions, or of packages outside the bundle', () => {
@@ -30,6 +48,26 @@ it('warns of an override, and notes a package that has drifted', () => {
     { level: 'warn', text: expect.stringContaining(': pg 8.0.0, not 8.1.0.') },
     { level: 'info', text: expect.stringContaining(': protocol 1.0.0, not 1.0.1.') },
   ])
+})
+
+it('only counts many packages that have drifted', () => {
+  expect(noticeWith({ others: '1.0.1' })).toMatchObject({
+    level: 'info',
+    text: expect.stringContaining(': 4 indirect ones,'),
+    packages: INDIRECT.map((name) => `${name} 1.0.0, not 1.0.1`),
+  })
+})
+
+it.each([
+  { overrides: { protocol: '1.2.0' } },
+  { overrides: { pg: { 'protocol@^1': '1.2.0' } } },
+  { resolutions: { '**/pg/protocol': '1.2.0' } },
+  { pnpm: { overrides: { 'pg@8>protocol': '1.2.0' } } },
+])('names an indirect package among them that the project overrides: %j', (own) => {
+  expect(noticeWith({ protocol: '1.2.0', others: '1.0.1', own })).toMatchObject({
+    level: 'warn',
+    text: expect.stringContaining(': protocol 1.0.0, not 1.2.0; 4 indirect ones,'),
+  })
 })
 
 it('warns instead of failing in the middle of an installation', () => {

@@ -225,6 +225,14 @@ describe('db:register', () => {
     ])
   })
 
+  it('warns of a misspelt parameter', async () => {
+    const { rdb } = fake(() => each({ kind: 'done', view: registered }))
+    expect(await rdb('db:register users postgres://app@db1/users?server=all')).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('Did you mean servers?') as string,
+    })
+  })
+
   it('sends the URL of a server unchanged', async () => {
     const { process, rdb } = fake(() => each({ kind: 'done', view: registered }))
     expect(
