@@ -16,7 +16,7 @@ export interface PackagesNotice {
   readonly level: 'info' | 'warn'
   readonly text: string
   readonly nextStep: string
-  /** All differences. The text may only count those that came by themselves. */
+  /** Every package that differs, also those which `text` only counts. */
   readonly packages: readonly string[]
 }
 
