@@ -17,7 +17,7 @@ const names = [
   'random_normal',
   'now',
   'today',
-  "(?<=')(?:tomorrow|yesterday)",
+  "(?:tomorrow|yesterday)(?<='[^']{0,64})",
   'ago(?=\\s*\\()',
   'current_\\w+',
   'localtime\\w*',

@@ -56,8 +56,8 @@ export type AnsweredBy = 'engine' | 'another-run' | 'cache'
 const VERDICTS_MAX = 4_096
 const VERDICT_CHARACTERS_MAX = 1 << 22
 const VERDICT_WAIT_MS = 2_000
-/** Matches the parameters that PostgreSQL reads as a time relative to its clock. */
-const RELATIVE_TIME = /^\s*(?:now|today|tomorrow|yesterday)\b/i
+/** Matches what PostgreSQL reads as a time relative to its clock, also in an array or a range. */
+const RELATIVE_TIME = /(?:^|[^\p{L}\s])\s*(?:now|today|tomorrow|yesterday)\b/iu
 
 export class SharedReads {
   readonly #deps: SharedReadsDeps
@@ -202,18 +202,11 @@ export class SharedReads {
     isReadOnly = false,
   }: Omit<SharedRead, 'priority' | 'signal' | 'start'>): string | null {
     const { cache, coalescer } = this.#deps
-    const scope = takesServerRows(formats)
-      ? 'server rows'
-      : `${timeZone}${dividesIntegers ? ' integers' : ''}`
+    const scope = [timeZone, dividesIntegers, isReadOnly, takesServerRows(formats)].join()
     return (cache.isOn || coalescer !== null) &&
       !mayBeVolatile(sql) &&
-      !parameters.some((value) => typeof value === 'string' && RELATIVE_TIME.test(value))
-      ? resultKey({
-          database,
-          sql,
-          parameters,
-          scope: isReadOnly ? `${scope} read-only` : scope,
-        })
+      !parameters.some(hasRelativeTime)
+      ? resultKey({ database, sql, parameters, scope })
       : null
   }
 
@@ -254,6 +247,12 @@ export class SharedReads {
     this.#deps.coalescer?.handleWrite(database)
     this.#timer.rearm()
   }
+}
+
+function hasRelativeTime(value: unknown): boolean {
+  if (typeof value === 'string') return RELATIVE_TIME.test(value)
+  const mayHoldText = typeof value === 'object' && value !== null && !ArrayBuffer.isView(value)
+  return mayHoldText && Object.values(value).some(hasRelativeTime)
 }
 
 function replayed({ format, header, warnings, batches }: CachedResult): EngineResult {

@@ -1,10 +1,12 @@
 import { describe, expect, it } from 'vitest'
 import { ResultCache } from '../../../../src/queries/cache/core/result-cache.ts'
 import { SharedReads, type SharedRead } from '../../../../src/queries/cache/shared-reads.ts'
-import type {
-  EngineBatch,
-  EngineResult,
+import {
+  ALL_FORMATS,
+  type EngineBatch,
+  type EngineResult,
 } from '../../../../src/query-protocol/results/encoded-result.ts'
+import { TypedValue } from '../../../../src/query-protocol/core/query-value.ts'
 import { QueryCoalescer } from '../../../../src/queries/cache/coalescing.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 
@@ -248,4 +250,28 @@ describe('caching and sharing of reads', () => {
     await text(await read(sql, more))
     expect(runs).toHaveLength(2)
   })
+
+  it.each([
+    ['SELECT $1', ['now']],
+    ['SELECT $1', ['[yesterday,)']],
+    ['SELECT $1', [['2020-01-01', 'today']]],
+    ['SELECT $1', [new TypedValue('VARCHAR', 'now')]],
+    ["SELECT '[yesterday,)'::daterange", []],
+  ])('runs %s anew with %j', async (sql, parameters) => {
+    const { runs, read } = setUp({ bytesMax: 1 << 20 })
+    await text(await read(sql, { parameters }))
+    await text(await read(sql, { parameters }))
+    expect(runs).toHaveLength(2)
+  })
+
+  it.each([{ timeZone: 'Asia/Tokyo' }, { dividesIntegers: true }, { isReadOnly: true }])(
+    'separates reads with %o, whichever formats they take',
+    async (setting) => {
+      const { runs, read } = setUp({ bytesMax: 1 << 20, coalesce: true })
+      for (const formats of [undefined, ALL_FORMATS])
+        for (const more of [{}, setting, setting])
+          await text(await read('SELECT 1', { formats, ...more }))
+      expect(runs).toHaveLength(4)
+    },
+  )
 })
