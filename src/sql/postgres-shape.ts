@@ -55,6 +55,14 @@ export function shapeOf(sql: string): Shape {
   return shape
 }
 
+/** Whether a string of the statement may name a time. The server reads that once, as it parses. */
+export function hasMomentString(sql: string): boolean {
+  if (!MOMENT.test(sql)) return false
+  const lexer = new SqlLexer(sql, 'postgres')
+  while (lexer.next() !== null) if (lexer.kind === 'string' && MOMENT.test(lexer.text)) return true
+  return false
+}
+
 /** Returns a function that runs `analyse` once for each shape. */
 export function perShape<Found>(analyse: (text: string) => Found): (shape: Shape) => Found {
   const known = new WeakMap<Shape, Found>()

@@ -3,6 +3,7 @@
  * use, so that one-off statements take no memory at the server.
  */
 import type { ResultDescription } from '../../../postgres-protocol/wire/message-reader.ts'
+import { hasMomentString } from '../../../sql/postgres-shape.ts'
 
 /** Limit per connection. A plan takes some ten kilobytes at the server. */
 const STATEMENTS_MAX = 256
@@ -26,7 +27,7 @@ export class PreparedStatements {
   readonly #forgotten: string[] = []
   #named = 0
 
-  /** Returns the statement's cache entry; null if it is too long to cache. */
+  /** Returns the statement's entry; null if it is too long, or would keep the time of `'now'`. */
   get(sql: string, types: readonly number[]): PreparedStatement | null {
     if (sql.length > CHARACTERS_MAX) return null
     const key = types.some((type) => type !== 0) ? `${types.join()} ${sql}` : sql
@@ -35,6 +36,7 @@ export class PreparedStatements {
       known.wasUsed = true
       return known
     }
+    if (hasMomentString(sql)) return null
     if (this.#known.size >= STATEMENTS_MAX) this.#makeRoom()
     const added = {
       name: '',

@@ -50,6 +50,14 @@ describe.skipIf(postgresBin === null)('reads of a PostgreSQL server', () => {
     expect(await rowsOf(engine, sql, [5])).toEqual([['item 5']])
   })
 
+  it.each(["'now'::timestamptz", "lower('[now,)'::tstzrange)", '$$now$$::timestamptz'])(
+    'read the time of %s anew',
+    async (moment) => {
+      for (let times = 0; times < 4; times++)
+        expect(await rowsOf(engine, `SELECT ${moment} = now()`)).toEqual([[true]])
+    },
+  )
+
   it('follow a table that changes under a prepared statement', async () => {
     const sql = 'SELECT * FROM items WHERE id = 1'
     for (let times = 0; times < 3; times++)
