@@ -39,6 +39,9 @@ export class Rekeying {
   readonly #replacements = new Map<string, AbortController>()
   /** The old connections whose streams have been told. */
   readonly #replaced = new WeakSet<Connection>()
+  /** A later removal gives a connection no more time. */
+  readonly #deadlinesMs = new WeakMap<Connection, number>()
+  /** The deadline of the last removal. */
   #deadlineMs = 0
   #timer: Timer | null = null
   #dialling = false
@@ -83,8 +86,9 @@ export class Rekeying {
         const stale = all.filter((connection) => !isCurrent(connection))
         if (stale.length === 0) continue
         isDone = false
+        const deadlineMs = Math.max(...stale.map((connection) => this.#deadlineOf(connection)))
         if (stale.length < all.length) this.#retire(peerId, stale)
-        else this.#renew(peerId)
+        else this.#renew(peerId, deadlineMs)
       }
       if (!isDone) this.#arm()
     })
@@ -102,10 +106,16 @@ export class Rekeying {
     }
   }
 
-  #renew(peerId: string): void {
+  #deadlineOf(connection: Connection): number {
+    const deadlineMs = this.#deadlinesMs.get(connection) ?? this.#deadlineMs
+    this.#deadlinesMs.set(connection, deadlineMs)
+    return deadlineMs
+  }
+
+  #renew(peerId: string, deadlineMs: number): void {
     const { clock, self, hangUp } = this.#deps
     const nowMs = clock.nowMs()
-    if (nowMs >= this.#deadlineMs) return hangUp(peerId)
+    if (nowMs >= deadlineMs) return hangUp(peerId)
     const dialAtMs = this.#dialAtMs.get(peerId) ?? (self < peerId ? nowMs : nowMs + REKEY_WAIT_MS)
     this.#dialAtMs.set(peerId, dialAtMs)
     if (nowMs >= dialAtMs && !this.#dialling) background(this.#dial(peerId))
