@@ -178,13 +178,14 @@ describe.skipIf(postgresBin === null)('values beside a PostgreSQL server', () =>
     await expectErrors(forms, (text) => copy(table, 'csv', csv([text])))
   })
 
+  const expectSameAnswer = async (...messages: Buffer[]): Promise<void> => {
+    const expected = await postgres.send(...messages)
+    expect(expected.error).toBeUndefined()
+    expect.soft(await port.send(...messages), String(messages[0])).toEqual(expected)
+  }
+
   it('tells jsonb from json in the types and bytes of results', async () => {
     await onBoth('CREATE TABLE docs (id serial, b jsonb, j json, list jsonb[])')
-    const expectSameAnswer = async (...messages: Buffer[]): Promise<void> => {
-      const expected = await postgres.send(...messages)
-      expect(expected.error).toBeUndefined()
-      expect.soft(await port.send(...messages), String(messages[0])).toEqual(expected)
-    }
     for (const [sql = '', ...values] of [
       [`INSERT INTO docs (b, j, list) VALUES ('{"a": ["é"]}', '1', '{2,NULL}') RETURNING b, j`],
       ['SELECT *, b::json, j::jsonb, NULL::jsonb, list[1], ARRAY[b] FROM docs'],
@@ -212,6 +213,24 @@ describe.skipIf(postgresBin === null)('values beside a PostgreSQL server', () =>
       'DELETE FROM docs RETURNING j, b',
     ])
       await expectSameAnswer(client.query(sql))
+  })
+
+  it.each([
+    ['text', { values: ['5', 'x'] }],
+    ['binary', { values: [Buffer.from([0, 0, 0, 5]), 'x'], formats: [BINARY, 0] }],
+  ])('gives a cursor its parameters in %s', async (_format, bound) => {
+    const sql = 'DECLARE c CURSOR FOR SELECT i, $2 FROM generate_series(1, 7) g (i) WHERE i > $1'
+    for (const described of [[], [client.describeStatement()]]) {
+      await expectSameAnswer(client.query('BEGIN'))
+      await expectSameAnswer(
+        client.parse(sql),
+        ...described,
+        client.bind(bound),
+        client.execute(),
+        client.sync(),
+      )
+      await expectSameAnswer(client.query('FETCH ALL c; COMMIT'))
+    }
   })
 
   it('sends jsonb as described when a parameter leaves the statement to DuckDB', async () => {

@@ -3,22 +3,36 @@ import type { RowColumn } from '../../../postgres-protocol/wire/server-messages.
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import type { CommandOf } from '../statements/commands.ts'
 import { readStatements } from '../statements/statements.ts'
-import { Portal, prepared, withFormats } from './portal.ts'
+import { Portal, type PreparedStatement, withFormats } from './portal.ts'
 import type { SessionState } from './session-state.ts'
 import { open, sendRows } from './statement-runner.ts'
 import type { Steps } from './work.ts'
 
-/** @throws SessionError, MeshError */
-export function* declare(state: SessionState, command: CommandOf<'declare'>): Steps<void> {
-  const { name, isHeld, isBinary, sql } = command
-  if (!state.block.isExplicit && !isHeld)
-    throw new SessionError('25P01', 'DECLARE CURSOR can only be used in transaction blocks')
-  const [statement] = readStatements(sql)
-  const { command: query = null } = statement ?? {}
+/** Returns the query of a DECLARE, which has the same parameters. @throws SessionError */
+export function cursorQuery(
+  { typeIds }: PreparedStatement,
+  { sql }: CommandOf<'declare'>,
+): PreparedStatement {
+  const [statement = null] = readStatements(sql)
+  const query = statement?.command
   if (query?.kind !== 'query' || !query.returnsRows || query.mayWrite)
     throw new SessionError('42601', 'a cursor is declared for a SELECT')
+  return { statement, typeIds, description: null }
+}
+
+/** @throws SessionError, MeshError */
+export function* declare(
+  state: SessionState,
+  declaring: Portal,
+  command: CommandOf<'declare'>,
+): Steps<void> {
+  const { name, isHeld, isBinary } = command
+  if (!state.block.isExplicit && !isHeld)
+    throw new SessionError('25P01', 'DECLARE CURSOR can only be used in transaction blocks')
+  const query = cursorQuery(declaring.prepared, command)
   state.textOffset += command.offset
-  const portal = new Portal(prepared(statement ?? null), [], isBinary ? [1] : [])
+  const portal = new Portal(query, declaring.parameters, isBinary ? [1] : [])
+  portal.untyped = declaring.untyped
   portal.isHeld = isHeld
   yield* state.addPortal(name, portal)
   yield* open(state, portal)

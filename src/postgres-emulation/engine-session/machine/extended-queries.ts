@@ -87,7 +87,7 @@ function* describeStatement(state: SessionState, prepared: PreparedStatement): S
   state.textOffset = statement?.offset ?? 0
   state.block.check(statement?.command ?? null)
   const { parameters, columns } =
-    statement?.command.kind === 'query'
+    statement?.command.kind === 'query' || statement?.command.kind === 'declare'
       ? yield* describe(state, prepared)
       : { parameters: [], columns: null }
   const typeIds = Array.from(

@@ -90,7 +90,7 @@ export function* runPortal(state: SessionState, portal: Portal, rowsMax: number)
     default:
       if (portal.isDone) throw cannotRunAgain()
       portal.isDone = true
-      return yield* runCommand(state, command)
+      return yield* runCommand(state, portal, command)
   }
 }
 

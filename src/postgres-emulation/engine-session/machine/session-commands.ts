@@ -3,6 +3,7 @@ import type { Command, CommandOf } from '../statements/commands.ts'
 import { closeCursor, declare } from './cursors.ts'
 import { deallocate, prepareNamed } from './named-statements.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
+import type { Portal } from './portal.ts'
 import type { SessionState } from './session-state.ts'
 import { perform, type Steps } from './work.ts'
 
@@ -12,7 +13,11 @@ type SessionCommand = Exclude<
 >
 
 /** @throws SessionError, MeshError */
-export function* runCommand(state: SessionState, command: SessionCommand): Steps<void> {
+export function* runCommand(
+  state: SessionState,
+  portal: Portal,
+  command: SessionCommand,
+): Steps<void> {
   const { block, out } = state
   switch (command.kind) {
     case 'begin':
@@ -31,7 +36,7 @@ export function* runCommand(state: SessionState, command: SessionCommand): Steps
     case 'deallocate':
       return deallocate(state, command)
     case 'declare':
-      return yield* declare(state, command)
+      return yield* declare(state, portal, command)
     case 'close':
       return yield* closeCursor(state, command)
     case 'discard':

@@ -6,6 +6,7 @@ import { describeLockCalls } from '../locks/lock-calls.ts'
 import { withAnswers } from '../locks/lock-statement.ts'
 import type { QueryCommand } from '../statements/commands.ts'
 import type { Statement } from '../statements/statements.ts'
+import { cursorQuery } from './cursors.ts'
 import type { PreparedStatement } from './portal.ts'
 import type { SessionState } from './session-state.ts'
 import { type Description, perform, type Steps } from './work.ts'
@@ -14,7 +15,11 @@ import { type Description, perform, type Steps } from './work.ts'
 export function* describe(state: SessionState, prepared: PreparedStatement): Steps<Description> {
   if (prepared.description !== null) return prepared.description
   const { command, sql, parameters } = prepared.statement as Statement
-  const { returnsRows } = command as QueryCommand
+  if (command.kind === 'declare' && parameters > 0) {
+    const query = yield* describe(state, cursorQuery(prepared, command))
+    return (prepared.description = { parameters: query.parameters, columns: null })
+  }
+  const { returnsRows = false } = command.kind === 'query' ? command : {}
   // A statement without rows and parameters has nothing to describe.
   if (!returnsRows && parameters === 0) return { parameters: [], columns: null }
   const { descriptions } = state
