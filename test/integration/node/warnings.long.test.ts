@@ -59,6 +59,7 @@ beforeAll(async () => {
   await writeFile(join(path, 'bad', ODD_FILE), DAMAGED)
   await writeFile(join(path, 'other.csv'), DAMAGED)
   await writeFile(join(path, 'good.csv'), 'id\n1\n')
+  await writeFile(join(path, 'days.csv'), 'named,day\n"Sep 28, 2019",2019-09-28\n"Oct 1, 2019",\n')
   const warnings = Array.from({ length: 999 }, () => ({ kind: 'guess', message: 'A guess.' }))
   const engine = fakeEngine({
     database: 'custom',
@@ -217,6 +218,21 @@ describe('the PostgreSQL port', () => {
         hint: expect.stringContaining('accept: [line-too-long]'),
       },
     ])
+  })
+
+  it.each([
+    ["upper(named) = '2019-09-28'", ['2019-09-28']],
+    ["upper(named::text) LIKE upper('%2019-09%')", ['%2019-09%']],
+    ["split_part(named, '-', 1) = '2019'", ['2019']],
+    ['named = day::text', ['2019-09-28']],
+    ["upper(named) = 'OCT 1, 2019'", []],
+    ["upper(named::text) LIKE upper('%oct 1%')", []],
+    ["split_part(named, ', ', 2) = '2019'", []],
+  ])('sees through its own translation of %s', async (test, spellings) => {
+    const found = await noticesOf(`SELECT count(*) FROM days WHERE ${test}`)
+    expect(found).toMatchObject(
+      spellings.map((text) => ({ message: expect.stringContaining(`from "${text}"`) })),
+    )
   })
 
   it('sends none above client_min_messages', async () => {

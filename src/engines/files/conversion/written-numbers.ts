@@ -38,6 +38,8 @@ export function numberReadings(cell: string, decimal?: DecimalSign): CellReading
     QUANTITY.exec(signed) ?? []
   if (digits === undefined || (before !== '' && after !== '')) return []
   if (/^'?\+[\d ]{7,}$|^(?:19|20)\d0s$/.test(cell) || !isUnit(suffix, gap === '')) return []
+  // `10.30 Uhr` is half past ten.
+  if (suffix === 'Uhr' && /\D/.test(digits)) return []
   // A word after an amount of money may be a factor in any language, unless it names the currency.
   if (prefix !== '' && /^\p{L}/u.test(suffix) && !CURRENCY_CODES.has(suffix)) return []
   const unit = `${prefix.trim()} ${suffix}`.trim()

@@ -51,6 +51,8 @@ interface Memory {
 const APPENDED_SHARE_MAX = 0.01
 /** These words stand for one value, and make no header. */
 const PLACEHOLDER = /^(?:unknown|missing|pending|tb[acd]|n\.? ?[adk]\.?|error|xx+|\?+)$/i
+const NUMBER_TYPE = /^(?:[A-Z]*INT(?:EGER)?|DOUBLE|FLOAT|DECIMAL\(.*\))$/
+const SCALE = /^(?:(?:0|10*|(?:19|20)\d\d)(?:\.0+)?|0\.0*10*)?$/
 /** A word that stands in more different rows is a placeholder too. */
 const HEADERS_MAX = 3
 const STRAYS_ASKED_MAX = 64
@@ -164,14 +166,16 @@ export class JudgedTable {
     return this.texts.filter(({ type }) => type === 'VARCHAR')
   }
 
-  /** A line of units comes first, and may have numbers, too. */
+  /** A line of units comes first. Its only numbers are scales or base years. */
   async #findUnits(): Promise<string[]> {
     const columns = this.#plainTexts.filter(({ name }) => causeOf(name, this.record) !== undefined)
     if (columns.length === 0) return []
+    const numbers = this.record.columns.filter(({ type }) => NUMBER_TYPE.test(type))
     const first = await this.#firstRow(
-      columns.map(({ name }) => sqlIdentifier(name)),
+      [...columns, ...numbers].map(({ name }) => `coalesce(${sqlIdentifier(name)}::VARCHAR, '')`),
       [],
     )
+    if (!first.slice(columns.length).every((number) => SCALE.test(number))) return []
     const units: string[] = []
     for (const [at, column] of columns.entries()) {
       const text = first[at] ?? ''

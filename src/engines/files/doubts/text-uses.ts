@@ -45,6 +45,9 @@ const BY_SIZE = /LESSTHAN|GREATERTHAN|BETWEEN/i
 const BY_EQUALITY = /^COMPARE_(?:(?:NOT_?)?(?:EQUAL|IN|DISTINCT_FROM))$/i
 const TRUTH = /^(?:COMPARE_|CONJUNCTION_|OPERATOR_(?:IS_|NOT)|GROUPING)/i
 
+/** The port's casts to text move an era, or add a zero before the point. The spelling stays. */
+const PORT_CASTS = /^\\1(?: BC|0\.)$/
+
 const EDITS_MAX = 8
 
 const EXAMPLE_PARTS: Readonly<Record<string, string>> = {
@@ -346,7 +349,7 @@ class Tracer {
       case 'CAST': {
         const origins = this.#value(node['child'], scope)
         if (has(node['type_expr'], (type) => TEXT_TYPE.test(nameOf(type['type_name']))))
-          return origins
+          return isToday(nodeOf(node['child'])) ? given('literal', exampleOf('%Y-%m-%d')) : origins
         this.computed.push(origins)
         // TRY_CAST turns each cell that it cannot read into null.
         if (node['try_cast'] === true || this.#tries > 0) this.#use('cast', origins)
@@ -448,6 +451,13 @@ class Tracer {
     if (/^(?:\|\||concat)$/.test(name) && !texts.includes(undefined))
       return given('literal', texts.join(''))
     if (DROPS_TEXT.test(name) || name === 'error') return []
+    if (name === '->>')
+      return inside(
+        text,
+        nameOf(texts[1])
+          .split(/[$./]+/)
+          .filter(Boolean),
+      )
     const edit = editOf(name, rest.map(constantOf))
     const isFromStart = literalOf(nodeOf(rest[0]), 'INTEGER') === '1'
     const isStart = name === 'left' || (/^substr/.test(name) && isFromStart)
@@ -455,6 +465,7 @@ class Tracer {
       TAKES_PART.test(name) || name.endsWith('trim') ? (isStart ? 'start' : 'part') : 'other'
     const followed = edit && edited(text, edit, change)
     if (followed !== undefined) return [followed]
+    if (name === 'regexp_replace' && PORT_CASTS.test(texts[2] ?? '')) return text
     if (KEEPS_TEXT.test(name)) return /trim|extract/.test(name) ? text : origins
     return changed(change === 'other' ? origins : text, change)
   }
@@ -499,6 +510,13 @@ function asPattern(origin: Origin, form: string, name: string): Origin[] {
   return /[\\[(|*+?{.]/.test(plain) ? [] : [{ ...origin, literal: plain }]
 }
 
+/** Whether an expression is today's date, or some days from it. */
+function isToday(node: Node): boolean {
+  const name = nameOf(node['function_name'] ?? listOf(node['column_names'])[0])
+  const first = nodeOf(nodesOf(node['arguments'])[0]?.['expression'])
+  return /^[-+]$/.test(name) ? isToday(first) : /^(?:current_date|today)$/.test(name)
+}
+
 /** Writes a date as `strftime` would, or nothing if the format has rarer parts. */
 function exampleOf(format: string | undefined): string | undefined {
   const text = format?.replaceAll(/%-?\w/g, (part) => EXAMPLE_PARTS[part] ?? '%')
@@ -512,6 +530,9 @@ function literalOf({ literal }: Node, kind: 'STRING' | 'INTEGER'): string | unde
 
 /** The tree leaves out the text of an empty string. */
 function constantOf(node: Node): string | undefined {
+  // The port's `upper` keeps `ß` by way of `chr(0)`.
+  if (node['function_name'] === 'chr')
+    return has(node, (part) => literalOf(part, 'INTEGER') === '0') ? '\0' : undefined
   const isString = nodeOf(node['literal'])['kind'] === 'STRING'
   return isString ? (literalOf(node, 'STRING') ?? '') : literalOf(node, 'INTEGER')
 }

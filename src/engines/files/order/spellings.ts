@@ -15,7 +15,8 @@ export const CLASS =
 const DECIMALS_MAX = 4
 
 /** Returns two of a column's values that are written in different ways; null if none are. */
-export function twoSpellings(values: readonly string[], hasDates: boolean): Pair | null {
+export function twoSpellings(all: readonly string[], hasDates: boolean): Pair | null {
+  const values = withoutHouseNumbers(all, all)
   const seen = new Map<string, { readonly answer: string; readonly text: string }>()
   for (const text of values)
     for (const [question, answer] of habitsOf(text, hasDates)) {
@@ -35,10 +36,21 @@ export function foreignSpelling(
   const formOf = hasDates ? dateForm : quantityForm
   const forms = new Set(values.map(formOf))
   const known = new Set(values)
-  const measures = others.filter((text) => !known.has(text) && readMeasure(text) !== null)
+  const measures = withoutHouseNumbers(others, values).filter(
+    (text) => !known.has(text) && readMeasure(text) !== null,
+  )
   const foreign = measures.find((text) => !forms.has(formOf(text)))
   if (foreign !== undefined) return [values[0] ?? '', foreign]
   return measures.length === 0 ? null : twoSpellings([...values, ...measures], hasDates)
+}
+
+/** Where a column has `12a`, the first letters of the alphabet count, and are no units. */
+function withoutHouseNumbers(
+  texts: readonly string[],
+  column: readonly string[],
+): readonly string[] {
+  const isLettered = column.some((text) => /^\d+a$/i.test(text))
+  return isLettered ? texts.filter((text) => !/^\d+[a-f]$/i.test(text)) : texts
 }
 
 /** Whether a pattern of LIKE could match a value that is written like one of these. */

@@ -22,6 +22,7 @@ const UNITS_MAX = 24
 const DATE_WORDS_MAX = 80
 const RANGES_MAX = 64
 const EXAMPLES = 16
+const START_OF_PERIOD = /^(?:[-/.]01(?:[ T]00:[0:.]+)?|[ T]00:[0:.]+|:00)$/
 
 /**
  * Returns null for ordinary text.
@@ -55,6 +56,8 @@ export function misplacedBeside(
   // A bound such as `2019` for `2019-Q3` needs no unit.
   const words = readMeasure(values[0] ?? '')?.words ?? []
   const bounds = others.filter((text) => readMeasure(text) !== null || isEnglishName(text))
+  const start = bounds.find((bound) => startsPeriodLike(values.at(-1) ?? '', bound))
+  if (start !== undefined) return [start.slice(0, values.at(-1)?.length), start]
   const texts = [...new Set([...values, ...bounds])]
   return findMisplaced(texts.sort(), (text) => {
     const measure = readMeasure(text)
@@ -62,6 +65,15 @@ export function misplacedBeside(
       ? { ...measure, words }
       : measure
   })
+}
+
+/** `2019-01-01` is the start of `2019-01`, but sorts after it. */
+function startsPeriodLike(value: string, bound: string): boolean {
+  return (
+    readMeasure(value)?.isDate === true &&
+    shapeOf(bound).startsWith(shapeOf(value)) &&
+    START_OF_PERIOD.test(bound.slice(value.length))
+  )
 }
 
 /** Other languages are loaded only for a whole week or year, or for names like English ones. */

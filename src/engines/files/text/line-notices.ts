@@ -104,6 +104,10 @@ const WORDINGS = {
     finding: 'read as a row, but equals the header',
     nextStep: 'Delete the line if it is a header, or else set header of the table to true.',
   },
+  'second-table': {
+    finding: 'read as a row, but may be the header of another table',
+    nextStep: 'Give that table a file of its own, or set footer of the table to leave it out.',
+  },
   'new-header': {
     finding: 'read as the header of the rows below it',
     nextStep: null,

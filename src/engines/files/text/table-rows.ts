@@ -9,6 +9,7 @@ import type { EmptyCells } from './empty-cells.ts'
 import type { TextLayout } from './layout.ts'
 import type { LineKind, LineNotices } from './line-notices.ts'
 import { isMisfit } from './row-formats.ts'
+import { resemblesHeader } from './second-header.ts'
 import { hasNamesOf, withoutByteOrderMark } from './table-start.ts'
 import { COMPARED_LINES_MAX, LINE_END, type TextRecord } from './text-records.ts'
 import { isOnlyTotal, looksLikeTotal } from './total-row.ts'
@@ -124,7 +125,11 @@ export class TableRows {
     const { cells } = record
     const { width, trailing, header, isUndivided } = this.#layout
     if (cells.some((cell) => cell.includes('\0'))) return this.#takeWithZeros(record)
-    if (header !== null && hasNamesOf(header, cells) && this.#takeHeader(record, header)) return
+    if (header !== null && hasNamesOf(header, cells)) {
+      if (this.#takeHeader(record, header)) return
+    } else if (this.#isAfterGap && this.#last !== null)
+      if (resemblesHeader(cells, header ?? [], this.#last.record.cells))
+        this.#note('second-table', record)
     const expected = this.#places?.length ?? width
     const isComplete =
       cells.length === expected ||

@@ -1,6 +1,7 @@
 /** Tells the rows of a sheet's table from what stands around it, and counts their cells. */
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { columnNames } from '../columns/column-names.ts'
+import { resemblesHeader } from '../text/second-header.ts'
 import { type CellRange, cellReference, type SheetRow } from './cells.ts'
 import { cellTallies, type ColumnTally, countCell } from './column-tally.ts'
 import { mayBeFootnote, mayBeHeader, mayBeTotal, type RowsAbove } from './sheet-end.ts'
@@ -129,7 +130,12 @@ export class SheetSurvey {
   }
 
   #reportSecondHeader(rows: readonly SheetRow[]): void {
-    const header = rows.find((row) => mayBeHeader(row, this.#above))
+    const textsOf = (row: SheetRow | null): string[] => row?.cells.map(({ text }) => text) ?? []
+    const header = rows.find(
+      (row) =>
+        mayBeHeader(row, this.#above) ||
+        resemblesHeader(textsOf(row), textsOf(this.#header), textsOf(this.#last)),
+    )
     if (header === undefined || this.#hasSecondHeader) return
     this.#hasSecondHeader = true
     this.#doubt(

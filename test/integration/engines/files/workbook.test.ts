@@ -214,6 +214,13 @@ const LAYOUTS: ReadonlyArray<
     'second-table 4',
   ],
   [
+    'a second table of years',
+    [['a', 'b', 'c'], ['x', 1, 2], [], ['d', 2022, 2023], ['y', 3, 4]],
+    {},
+    'a,b,c x,1,2 d,2022,2023 y,3,4',
+    'second-table 4',
+  ],
+  [
     'a title as wide as the table',
     [['By', 'Bo'], [], AB, ['x', 2]],
     {},

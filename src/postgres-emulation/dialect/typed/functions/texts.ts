@@ -102,7 +102,13 @@ export const TEXT_RULES: Rules = {
       `CASE WHEN $3 = '' AND $2 > length($1) THEN $1 ELSE ${name}($1, $2, $3) END`,
       ...[text.sql, length.sql, padding.sql],
     ),
-  split_part: "split_part($1, CASE WHEN $2 = '' THEN chr(0) ELSE $2 END, $3)",
+  split_part: ({ args }) =>
+    (args[1].constant?.text ?? '') === ''
+      ? fill(
+          "split_part($1, CASE WHEN $2 = '' THEN chr(0) ELSE $2 END, $3)",
+          ...args.map(({ sql }) => sql),
+        )
+      : `split_part(${listSql(args)})`,
   'string_to_array (text,text)':
     "CASE WHEN $1 = '' THEN [] ELSE string_split($1, CASE WHEN $2 = '' THEN chr(0) ELSE coalesce($2, '') END) END",
   sha256: 'from_hex(sha256($1))',

@@ -40,6 +40,12 @@ describe('convertText', () => {
   const notices = async (): Promise<TableNotice[]> =>
     (await engine.tables()).flatMap((table) => table.notices)
 
+  it('takes no time of day for a decimal', async () => {
+    await folder.put('t.csv', csv('10.30 Uhr', '9.00 Uhr'))
+    await serve()
+    expect(await values()).toEqual(['10.30 Uhr', '9.00 Uhr'])
+  })
+
   it('takes brackets for a minus around money, and not around other words', async () => {
     await folder.put('t.csv', csv('(340 reviews)', '(95 reviews)'))
     await folder.put('losses.csv', csv('(340 EUR)', '95 EUR'))

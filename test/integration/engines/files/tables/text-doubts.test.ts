@@ -25,6 +25,7 @@ beforeAll(async () => {
     days: ['2019-09-28'],
     houses: ['7', '12a', '95', '100'],
     quarters: ['2019-Q3', '2019-Q4'],
+    months: ['2019-01', '2019-02', '2019-03'],
     mixed: ['2024-01-15', '01/15/2024', '2024-03-01'],
     prices: ['$2.50', '$1,300.00', '$8.25'],
     errors: ['1.5', '#DIV/0!', '2'],
@@ -33,8 +34,14 @@ beforeAll(async () => {
   }
   for (const [name, cells] of Object.entries(columns)) await folder.put(`${name}.csv`, asCsv(cells))
   await folder.put('two.csv', 'name,amount\nAnn,1\nBo,2\nCy,3\n\ncity,people\nUlm,126000\n')
+  const regions = 'North,10,11\nSouth,20,21\nEast,30,31\n\n'
+  await folder.put('alike.csv', `Region,2022,2023\n${regions}Product,2022,2023\nHats,25,30\n`)
+  await folder.put('years.csv', `Region,low,high\n${regions}Product,2022,2023\nHats,25,30\n`)
+  await folder.put('gaps.csv', `Region,low,high\n${regions}West,2022,1999\nHats,25,30\n`)
+  await folder.put('terms.csv', 'name,from,to\nAnn,2020,2021\n\nBo,2022,2023\nCy,2023,2024\n')
   await folder.put('several.csv', `name,n\n${'Ann,1\nBo,2\nCy,3\ncity,people\n'.repeat(5)}`)
   await folder.put('units.csv', 'name,x,y\nunit,m,1000\nAnn,1,2\nBo,3,4\nCy,5,6\n')
+  await folder.put('sizes.csv', 'item,size,price\nCap,One Size,50\nA,36,20\nB,37,21\nC,38,22\n')
   await folder.put('pairs.csv', 'name,amount\nAnn,1\nBo,#DIV/0!\nCy,3\nDi,unknown\nEd,5\nFy,6\n')
   await folder.put('nested.json', JSON.stringify(columns.mixed.map((v) => ({ s: { v, n: 'Bo' } }))))
   engine = await folder.serve({})
@@ -89,6 +96,8 @@ it.each([
     "split_part(v, '-', 1) = '2019'",
     "position('2019-09' IN v) > 0",
     "v GLOB '2019-09*'",
+    'v = current_date::text',
+    'v = (today() - 1)::text',
   ].map((test) => `FROM named WHERE ${test}`),
   ...["'$2.5'", "'2.50'", "'$1300.00'"].map((value) => `FROM prices WHERE v = ${value}`),
   ...['count(DISTINCT v)', 'DISTINCT v', 'mode(v)', 'count(*) OVER (PARTITION BY v)'].map(
@@ -100,8 +109,13 @@ it.each([
   'SELECT 1 FROM named a JOIN quarters b ON a.v = b.v',
   'SELECT v FROM mixed UNION SELECT NULL',
   'SELECT count(DISTINCT s.v) FROM nested',
+  "SELECT count(*) FROM nested WHERE s->>'v' = '2024-01-15'",
+  "FROM months WHERE v BETWEEN '2019-01-01' AND '2019-03-31'",
+  "FROM months WHERE v < '2019-03-01 00:00:00'",
   ...['errors', 'words'].flatMap((table) => [`SELECT count(v) FROM ${table}`, `FROM ${table}`]),
-  ...['two', 'several', 'units'].map((table) => `SELECT count(*) FROM ${table}`),
+  ...['two', 'several', 'units', 'alike', 'years'].map((table) => `SELECT count(*) FROM ${table}`),
+  'SELECT count(size) FROM sizes',
+  "FROM houses WHERE v = '7.0'",
   "FROM prices WHERE v LIKE '2.%'",
   "FROM clocks WHERE v LIKE '16:%'",
   ...["replace(v, '$', '')", 'substr(v, 2)', "ltrim(v, '$')", "regexp_replace(v, '[$,]', '')"].map(
@@ -145,7 +159,12 @@ it.each([
   'SELECT count(DISTINCT s.n) FROM nested',
   ...['errors', 'words'].map((table) => `SELECT count(*), max(id) FROM ${table}`),
   'SELECT count(name) FROM pairs',
-  'FROM houses',
+  'SELECT sum(price) FROM sizes',
+  ...['7', '8', '14b'].map((number) => `FROM houses WHERE v = '${number}'`),
+  'SELECT v FROM houses GROUP BY v',
+  "SELECT count(*) FROM nested WHERE s->>'n' = '2024-01-15'",
+  "FROM months WHERE v BETWEEN '2019-02' AND '2019-03-31'",
+  ...['houses', 'gaps', 'terms'].map((table) => `FROM ${table}`),
   'SELECT x FROM errors JOIN (VALUES (1)) v (x) ON x = id, range(2)',
 ])('does not warn: %s', async (sql) => expect(await warned(sql)).toBe(false))
 
