@@ -13,7 +13,7 @@ export const HEDGING_OPTIONS = {
   afterMs: duration(
     0,
     [0, 600_000],
-    'Send a read to a second peer if its first row takes longer than this, or than recent reads usually take; 0 turns this off. Set it to shorten the slowest reads.',
+    'Send a read to a second peer if its first row takes longer than this, or than recent reads usually take; 0ms turns this off. Set it to shorten the slowest reads.',
   ),
   quantile: decimal(
     0.99,
