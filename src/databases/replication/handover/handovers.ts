@@ -45,6 +45,9 @@ interface Sides {
 const ANSWER_MS = 9_500
 /** A restart waits this long for a handover, and a returned node tries this long to undo it. */
 const LENDING_MS = 120_000
+/** Time for a taker to claim the record of the writer. */
+const CLAIM_MS = 3_000
+const CLAIM_POLL_MS = 10
 const CAUGHT_UP_MS = 2_000
 const CANDIDATES_MAX = 2
 const RETURN_TRIES = 3
@@ -139,7 +142,18 @@ export class Handovers {
     const { isStopping, membership } = this.#deps
     if (isStopping() && !isRepeat)
       throw handoverError(`${membership.self.name} is stopping`, 'Choose another follower.')
-    return await this.#sidesOf(this.#replica(database)).taking.take(isRepeat)
+    const replica = this.#replica(database)
+    const isTaken = await this.#sidesOf(replica).taking.take(isRepeat)
+    if (isTaken) await this.#untilClaimed(replica)
+    return isTaken
+  }
+
+  /** A giver that left while the record still names it would set off a takeover. */
+  async #untilClaimed(replica: Replica): Promise<void> {
+    const { clock } = this.#deps
+    const untilMs = clock.nowMs() + CLAIM_MS
+    while ((replica.lease?.hold ?? null) !== null && clock.nowMs() < untilMs)
+      await pause(clock, CLAIM_POLL_MS)
   }
 
   async #takeBack(replica: Replica, signal: AbortSignal): Promise<void> {
