@@ -225,7 +225,13 @@ export class Connections {
 
   /** Dials `host:port` or a multiaddr, and accepts any PeerId there. */
   async dial(address: string, signal?: AbortSignal): Promise<Connection> {
-    return await this.#dial([parseAddress(address)], address, { signal })
+    const dial = (): Promise<Connection> => this.#dial([parseAddress(address)], address, { signal })
+    return await dial().catch((error: unknown) => {
+      // Two addresses may lead to one node, which then closes one of the connections at once.
+      const cause = error instanceof Error ? error.cause : null
+      if (cause instanceof Error && cause.name === 'ConnectionClosedError') return dial()
+      throw error
+    })
   }
 
   /** Opens a connection to a member, even if there is one. A refusal is not reported. */
