@@ -2,23 +2,11 @@
 import type { RowColumn } from '../../../postgres-protocol/wire/server-messages.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import type { CommandOf } from '../statements/commands.ts'
-import { readStatements } from '../statements/statements.ts'
-import { Portal, type PreparedStatement, withFormats } from './portal.ts'
+import { Portal, withFormats } from './portal.ts'
 import type { SessionState } from './session-state.ts'
+import { cursorQuery } from './statement-description.ts'
 import { open, sendRows } from './statement-runner.ts'
 import type { Steps } from './work.ts'
-
-/** Returns the query of a DECLARE, which has the same parameters. @throws SessionError */
-export function cursorQuery(
-  { typeIds }: PreparedStatement,
-  { sql }: CommandOf<'declare'>,
-): PreparedStatement {
-  const [statement = null] = readStatements(sql)
-  const query = statement?.command
-  if (query?.kind !== 'query' || !query.returnsRows || query.mayWrite)
-    throw new SessionError('42601', 'a cursor is declared for a SELECT')
-  return { statement, typeIds, description: null }
-}
 
 /** @throws SessionError, MeshError */
 export function* declare(

@@ -1,12 +1,12 @@
 /** Finds the types of a statement's parameters and columns before it runs. */
 import { MeshError } from '../../../base/errors.ts'
+import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { cannotDescribe, COLUMNS_OF_DATA } from '../../../query-protocol/description.ts'
 import { valueType } from '../../encoding/types.ts'
 import { describeLockCalls } from '../locks/lock-calls.ts'
 import { withAnswers } from '../locks/lock-statement.ts'
-import type { QueryCommand } from '../statements/commands.ts'
-import type { Statement } from '../statements/statements.ts'
-import { cursorQuery } from './cursors.ts'
+import type { CommandOf, QueryCommand } from '../statements/commands.ts'
+import { readStatements, type Statement } from '../statements/statements.ts'
 import type { PreparedStatement } from './portal.ts'
 import type { SessionState } from './session-state.ts'
 import { type Description, perform, type Steps } from './work.ts'
@@ -28,6 +28,18 @@ export function* describe(state: SessionState, prepared: PreparedStatement): Ste
   if (described.isOfData !== true) descriptions.set(key, described)
   prepared.description = returnsRows ? described : { ...described, columns: null }
   return prepared.description
+}
+
+/** Returns the query of a DECLARE, which has the same parameters. @throws SessionError */
+export function cursorQuery(
+  { typeIds }: PreparedStatement,
+  { sql }: CommandOf<'declare'>,
+): PreparedStatement {
+  const [statement = null] = readStatements(sql)
+  const query = statement?.command
+  if (query?.kind !== 'query' || !query.returnsRows || query.mayWrite)
+    throw new SessionError('42601', 'a cursor is declared for a SELECT')
+  return { statement, typeIds, description: null }
 }
 
 function* ask(state: SessionState, prepared: PreparedStatement): Steps<Description> {
