@@ -512,7 +512,8 @@ function asPattern(origin: Origin, form: string, name: string): Origin[] {
 
 /** Whether an expression is today's date, or some days from it. */
 function isToday(node: Node): boolean {
-  const name = nameOf(node['function_name'] ?? listOf(node['column_names'])[0])
+  if (node['class'] === 'COLUMN_REF') return namesOf(node['column_names']).join() === 'current_date'
+  const name = nameOf(node['function_name'])
   const first = nodeOf(nodesOf(node['arguments'])[0]?.['expression'])
   return /^[-+]$/.test(name) ? isToday(first) : /^(?:current_date|today)$/.test(name)
 }

@@ -109,6 +109,7 @@ it.each([
   'SELECT 1 FROM named a JOIN quarters b ON a.v = b.v',
   'SELECT v FROM mixed UNION SELECT NULL',
   'SELECT count(DISTINCT s.v) FROM nested',
+  'SELECT max(today::text) FROM (SELECT v AS today FROM named)',
   "SELECT count(*) FROM nested WHERE s->>'v' = '2024-01-15'",
   "FROM months WHERE v BETWEEN '2019-01-01' AND '2019-03-31'",
   "FROM months WHERE v < '2019-03-01 00:00:00'",
