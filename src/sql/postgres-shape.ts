@@ -55,7 +55,7 @@ export function shapeOf(sql: string): Shape {
   return shape
 }
 
-/** Whether a string of the statement may name a time. The server reads that once, as it parses. */
+/** Whether the SQL has a string such as `'now'`, whose time a prepared statement would keep. */
 export function hasMomentString(sql: string): boolean {
   if (!MOMENT.test(sql)) return false
   const lexer = new SqlLexer(sql, 'postgres')

@@ -45,7 +45,7 @@ interface Sides {
 const ANSWER_MS = 9_500
 /** A restart waits this long for a handover, and a returned node tries this long to undo it. */
 const LENDING_MS = 120_000
-/** Time for a taker to claim the record of the writer. */
+/** Longest wait for the voters to record a new primary after a handover. */
 const CLAIM_MS = 3_000
 const CLAIM_POLL_MS = 10
 const CAUGHT_UP_MS = 2_000
@@ -148,7 +148,10 @@ export class Handovers {
     return isTaken
   }
 
-  /** A giver that left while the record still names it would set off a takeover. */
+  /**
+   * Waits until the voters have recorded this node as the primary. If the old primary left before
+   * that, its synchronous follower would take it for dead, and take over.
+   */
   async #untilClaimed(replica: Replica): Promise<void> {
     const { clock } = this.#deps
     const untilMs = clock.nowMs() + CLAIM_MS

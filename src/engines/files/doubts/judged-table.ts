@@ -52,6 +52,7 @@ const APPENDED_SHARE_MAX = 0.01
 /** These words stand for one value, and make no header. */
 const PLACEHOLDER = /^(?:unknown|missing|pending|tb[acd]|n\.? ?[adk]\.?|error|xx+|\?+)$/i
 const NUMBER_TYPE = /^(?:[A-Z]*INT(?:EGER)?|DOUBLE|FLOAT|DECIMAL\(.*\))$/
+/** Matches the numbers that a line of units may have: none, zero, a power of ten, or a year. */
 const SCALE = /^(?:(?:0|10*|(?:19|20)\d\d)(?:\.0+)?|0\.0*10*)?$/
 /** A word that stands in more different rows is a placeholder too. */
 const HEADERS_MAX = 3
@@ -166,7 +167,7 @@ export class JudgedTable {
     return this.texts.filter(({ type }) => type === 'VARCHAR')
   }
 
-  /** A line of units comes first. Its only numbers are scales or base years. */
+  /** Returns the units in the table's first row; none if that row looks like data. */
   async #findUnits(): Promise<string[]> {
     const columns = this.#plainTexts.filter(({ name }) => causeOf(name, this.record) !== undefined)
     if (columns.length === 0) return []

@@ -45,7 +45,10 @@ const BY_SIZE = /LESSTHAN|GREATERTHAN|BETWEEN/i
 const BY_EQUALITY = /^COMPARE_(?:(?:NOT_?)?(?:EQUAL|IN|DISTINCT_FROM))$/i
 const TRUTH = /^(?:COMPARE_|CONJUNCTION_|OPERATOR_(?:IS_|NOT)|GROUPING)/i
 
-/** The port's casts to text move an era, or add a zero before the point. The spelling stays. */
+/**
+ * Matches the replacements with which the PostgreSQL port casts dates and decimals to text
+ * (text-forms.ts). They leave ordinary values as they are.
+ */
 const PORT_CASTS = /^\\1(?: BC|0\.)$/
 
 const EDITS_MAX = 8
@@ -531,7 +534,7 @@ function literalOf({ literal }: Node, kind: 'STRING' | 'INTEGER'): string | unde
 
 /** The tree leaves out the text of an empty string. */
 function constantOf(node: Node): string | undefined {
-  // The port's `upper` keeps `ß` by way of `chr(0)`.
+  // The PostgreSQL port's translation of `upper` has `chr(0)` as an argument of `replace`.
   if (node['function_name'] === 'chr')
     return has(node, (part) => literalOf(part, 'INTEGER') === '0') ? '\0' : undefined
   const isString = nodeOf(node['literal'])['kind'] === 'STRING'

@@ -44,7 +44,7 @@ export function foreignSpelling(
   return measures.length === 0 ? null : twoSpellings([...values, ...measures], hasDates)
 }
 
-/** Where a column has `12a`, the first letters of the alphabet count, and are no units. */
+/** Drops house numbers such as `14b`, whose letter is no unit, if the column has one like `12a`. */
 function withoutHouseNumbers(
   texts: readonly string[],
   column: readonly string[],

@@ -67,7 +67,7 @@ export function misplacedBeside(
   })
 }
 
-/** `2019-01-01` is the start of `2019-01`, but sorts after it. */
+/** Finds a bound like `2019-01-01` beside months like `2019-01`, which sort before their day 1. */
 function startsPeriodLike(value: string, bound: string): boolean {
   return (
     readMeasure(value)?.isDate === true &&

@@ -39,9 +39,9 @@ export class Rekeying {
   readonly #replacements = new Map<string, AbortController>()
   /** The old connections whose streams have been told. */
   readonly #replaced = new WeakSet<Connection>()
-  /** A later removal gives a connection no more time. */
+  /** The deadline of each old connection. Removing another key does not extend it. */
   readonly #deadlinesMs = new WeakMap<Connection, number>()
-  /** The deadline of the last removal. */
+  /** The deadline for connections of the key that was removed last. */
   #deadlineMs = 0
   #timer: Timer | null = null
   #dialling = false
