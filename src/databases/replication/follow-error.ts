@@ -13,6 +13,16 @@ export class NoStateError extends MeshError {
   }
 }
 
+/** A change of the schema is in the log, and open transactions prevent its checkpoint. */
+export class PreventedCheckpoint extends NoStateError {
+  constructor(database: string) {
+    super(
+      `a change of the schema of ${database} travels with its checkpoint, which is delayed`,
+      'End the open transactions and long queries at the primary, or wait. If there are none, look at the log of that node.',
+    )
+  }
+}
+
 /** The file of a primary is gone, unreadable or damaged. Its followers are not to blame. */
 export class SourceFault extends MeshError {
   constructor(message: string, nextStep: string, cause?: unknown) {

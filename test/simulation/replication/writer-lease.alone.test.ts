@@ -165,6 +165,19 @@ describe('the follower', () => {
     expect(log.lines.at(-1)).toMatch(/two is no longer .* its disk is full/)
   })
 
+  it('is not awaited by a transaction that prevents the checkpoint which it needs', async () => {
+    const { mesh, clock, source, lease, start } = setUp()
+    await start(B)
+    Object.assign(source, { awaitsCheckpoint: true, failedAtMs: clock.nowMs() })
+    mesh.answer = refuses
+    const committed = lease.confirmWrite()
+    expect(await clock.timed(lease.confirmWrite(true))).toEqual(failure(0, /neither its follower/))
+    Object.assign(source, { awaitsCheckpoint: false })
+    mesh.answer = () => Promise.resolve(CONFIRMATION)
+    const both = Promise.all([committed, lease.confirmWrite(true)])
+    expect(await clock.timed(both)).toMatchObject({ value: [undefined, undefined] })
+  })
+
   it('stays listed if a failed round reveals a fault of the file', async () => {
     const { mesh, clock, source, lease, start } = setUp()
     await start(B)

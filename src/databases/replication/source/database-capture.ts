@@ -26,7 +26,7 @@ import {
   DUCKDB_HEAD_BYTES,
 } from '../core/blocks.ts'
 import { type BlockPlace, type FileEntry, logNameOf } from '../core/state.ts'
-import { followError, NoStateError, SourceFault } from '../follow-error.ts'
+import { followError, NoStateError, PreventedCheckpoint, SourceFault } from '../follow-error.ts'
 import {
   forEachBlock,
   hashOf,
@@ -208,6 +208,8 @@ export class DatabaseCapture implements Capture {
       const before = known?.commits ?? NO_COMMITS
       const commits = log === undefined ? before : await readCommits(log, logSize, before)
       if (last === null || commits.withBlocks > before.withBlocks) this.#unwrittenStat = null
+      if (commits.obstacle === 'schema' && (await this.#isCheckpointed(file, head)))
+        return 'changed'
       if (commits.obstacle !== null) return commits.obstacle
 
       const fileStat = statOf(this.#realPath)
@@ -359,6 +361,12 @@ export class DatabaseCapture implements Capture {
     return (later?.obstacle ?? null) !== null
   }
 
+  /** A commit that is alone may pass through the log. The engine answers after its checkpoint. */
+  async #isCheckpointed(file: OpenFile, head: Buffer): Promise<boolean> {
+    await this.#list()
+    return !head.equals(await readRecent(file, HEAD))
+  }
+
   /** Learns which blocks the engine has written, and passes on how long writes are held. */
   async #list(): Promise<void> {
     const { layout, engine, clock } = this.#deps
@@ -395,10 +403,7 @@ export class DatabaseCapture implements Capture {
       return
     }
     if ((await engine()?.checkpoint()) === true || obstacle === 'checkpoint') return
-    throw new NoStateError(
-      `a change of the schema of ${database} travels with its checkpoint, which is delayed`,
-      'End the open transactions and long queries at the primary, or wait. If there are none, look at the log of that node.',
-    )
+    throw new PreventedCheckpoint(database)
   }
 
   /** Begins a checkpoint if followers would replay too much. The next state has its blocks. */

@@ -25,7 +25,13 @@ import {
   relationTo,
 } from '../core/lineage.ts'
 import type { BlockPlace, Description, StateVersion, State } from '../core/state.ts'
-import { diskError, NoStateError, OtherFileFault, SourceFault } from '../follow-error.ts'
+import {
+  diskError,
+  NoStateError,
+  OtherFileFault,
+  PreventedCheckpoint,
+  SourceFault,
+} from '../follow-error.ts'
 import { digestOf } from '../hashes.ts'
 import { checkpointRecordPathOf } from '../paths.ts'
 import type {
@@ -90,6 +96,7 @@ export class Source implements Publisher {
   #fault: SourceFault | null = null
   #failure: MeshError | null = null
   #failedAtMs = -Infinity
+  #awaitsCheckpoint = false
   /** Whether another file was found at the path, so that the next state must begin a new run. */
   #needsRun = false
   /** The sequence number from which states have all commits; null before the first write. */
@@ -172,6 +179,11 @@ export class Source implements Publisher {
   /** The error of the last attempt to take a state; null after a success or a mere delay. */
   get failure(): MeshError | null {
     return this.#failure
+  }
+
+  /** Whether open transactions have prevented the checkpoint that the next state needs. */
+  get awaitsCheckpoint(): boolean {
+    return this.#awaitsCheckpoint
   }
 
   /** A state that has all commits of the file; absent if none is known. */
@@ -373,6 +385,7 @@ export class Source implements Publisher {
         this.#isPromised = true
         this.#changedAtMs = -Infinity
         this.#failedAtMs = clock.nowMs()
+        this.#awaitsCheckpoint = error instanceof PreventedCheckpoint
         if (error instanceof SourceFault && !this.#closing.signal.aborted) this.#fault = error
         const failure = diskError(database, folder, error)
         this.#failure = error instanceof NoStateError ? null : failure
@@ -393,6 +406,7 @@ export class Source implements Publisher {
     const { files, origin } = await this.#capture.take(this.#suspects.splice(0))
     if (isRefused(this.#history, origin, this.#hasForeignCheckpoint)) throw this.#noteOtherFile()
     this.#fault = this.#failure = null
+    this.#awaitsCheckpoint = false
     const last = this.state
     const digest = files === last?.files ? last.digest : digestOf(files)
     const freshAtMs = this.#changedAtMs ?? clock.nowMs()

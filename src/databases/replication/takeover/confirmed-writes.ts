@@ -42,7 +42,7 @@ export async function confirmedResult(
   } catch (error) {
     await result?.batches[Symbol.asyncIterator]().return?.()
     // Nothing was kept, so the write may run again at the next primary.
-    if (showsData(error)) await confirmShown(lease, 'ERR_NOT_PRIMARY', signal)
+    if (showsData(error)) await confirmShown(lease.confirmWrite(), 'ERR_NOT_PRIMARY', signal)
     throw error
   }
 }
@@ -55,8 +55,13 @@ export async function confirmedTransaction(
   if (options.access === 'read') return await withSnapshot(await engine.begin(options), options)
   await lease.admit(BEGIN_WAIT_MS)
   const transaction = await engine.begin(options)
-  const confirmStatement = ({ signal }: EngineRequest): Promise<void> =>
-    confirmShown(lease, 'ERR_TRANSACTION_LOST', anySignal([signal, options.signal]))
+  const confirmStatement = ({ signal }: EngineRequest): Promise<void> => {
+    const confirming = lease.confirmWrite(true).catch(async (error: unknown) => {
+      await transaction.rollback()
+      throw error
+    })
+    return confirmShown(confirming, 'ERR_TRANSACTION_LOST', anySignal([signal, options.signal]))
+  }
   return {
     execute: async (request) => {
       let result: EngineResult | undefined
@@ -80,7 +85,7 @@ export async function confirmedTransaction(
       })
       await confirmed(primary, () => transaction.commit()).catch(async (error: unknown) => {
         lease.handleError(error)
-        if (showsData(error)) await confirmShown(lease, 'ERR_TRANSACTION_LOST')
+        if (showsData(error)) await confirmShown(lease.confirmWrite(), 'ERR_TRANSACTION_LOST')
         throw error
       })
     },
@@ -113,11 +118,11 @@ function showsData(error: unknown): boolean {
  * @throws MeshError with `code` if they are not; ERR_QUERY_CANCELLED
  */
 async function confirmShown(
-  lease: WriterLease,
+  confirmation: Promise<void>,
   code: 'ERR_NOT_PRIMARY' | 'ERR_TRANSACTION_LOST',
   signal?: AbortSignal,
 ): Promise<void> {
-  const confirming = lease.confirmWrite().catch((cause: unknown) => {
+  const confirming = confirmation.catch((cause: unknown) => {
     const message =
       'the statement has seen commits that the primary could not get confirmed, and nothing of it was kept'
     throw new MeshError(code, message, { details: { started: 'no' }, cause })

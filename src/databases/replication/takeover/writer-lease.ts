@@ -252,9 +252,14 @@ export class WriterLease {
     this.#hasWritten = true
   }
 
-  /** Waits until all commits so far may be acknowledged. @throws MeshError ERR_QUERY_AMBIGUOUS */
-  async confirmWrite(): Promise<void> {
-    const { database, clock } = this.#deps
+  /**
+   * Waits until all commits so far may be acknowledged.
+   * @param isInTransaction the caller then gives up when the follower needs a checkpoint, which
+   * its own transaction would prevent for the whole wait
+   * @throws MeshError ERR_QUERY_AMBIGUOUS
+   */
+  async confirmWrite(isInTransaction = false): Promise<void> {
+    const { database, source, clock } = this.#deps
     const untilMs = clock.nowMs() + WRITE_WAIT_MS
     await this.#checkFile()
     const isSafe = this.#want((machine, nowMs, round) => machine.mayAcknowledge(nowMs, round))
@@ -262,15 +267,18 @@ export class WriterLease {
       const leaseUntilMs = this.#running?.machine.leaseUntilMs ?? -Infinity
       return Math.min(untilMs, Math.max(leaseUntilMs, untilMs - WRITE_WAIT_MS) + LAPSED_WAIT_MS)
     }
+    const isInVain = (): boolean =>
+      this.#isOver ||
+      (isInTransaction && source.awaitsCheckpoint && this.#running?.machine.awaited !== null)
     while (!isSafe()) {
-      if (this.#isOver || clock.nowMs() >= limitMs()) {
+      if (isInVain() || clock.nowMs() >= limitMs()) {
         const reason = this.hold ?? 'neither its follower nor its lease has confirmed that'
         throw new MeshError(
           'ERR_QUERY_AMBIGUOUS',
           `the primary of ${database} has committed the write, but ${reason}, so it may be lost`,
         )
       }
-      await this.#changes.until(() => this.#isOver || isSafe(), limitMs() - clock.nowMs())
+      await this.#changes.until(() => isInVain() || isSafe(), limitMs() - clock.nowMs())
     }
   }
 

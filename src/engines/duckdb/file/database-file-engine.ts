@@ -59,6 +59,8 @@ export class DatabaseFileEngine extends Engine {
   /** Ends the writes and transactions when the file is no longer served. */
   readonly #leaving = new AbortController()
   readonly #transactions = new Set<EngineTransaction>()
+  /** The single statements that commit alone, in the order of their arrival. */
+  readonly #aloneQueue = new Set<symbol>()
   /** The writes and commits that are running. */
   readonly #writing = new Set<Promise<unknown>>()
   /** Statements and begins that have not returned yet. */
@@ -273,14 +275,24 @@ export class DatabaseFileEngine extends Engine {
     return () => signal.aborted || !open.some((transaction) => this.#transactions.has(transaction))
   }
 
-  /** Waits for the open transactions first, so that it is in nobody's way meanwhile. */
+  /**
+   * Waits for the open transactions first, so that it is in nobody's way meanwhile, and for earlier
+   * statements of its kind, with which it would only conflict.
+   */
   async #executeAlone(request: EngineRequest): Promise<EngineResult> {
     const { signal, lockTimeoutMs = Infinity } = request
-    // The timeout of the statement also ends the wait.
-    if (!(await within(lockTimeoutMs, this.#endOfOpen(signal))))
-      throw lockTimeoutError(lockTimeoutMs)
-    if (signal.aborted) throw cancelledError({ started: 'no' })
-    return await this.#inTurn(request, () => this.#executeInTransaction(request))
+    const [place, haveEnded] = [Symbol(), this.#endOfOpen(signal)]
+    const isFirst = (): boolean => signal.aborted || this.#aloneQueue.keys().next().value === place
+    this.#aloneQueue.add(place)
+    try {
+      // The timeout of the statement also ends the wait.
+      if (!(await within(lockTimeoutMs, () => isFirst() && haveEnded())))
+        throw lockTimeoutError(lockTimeoutMs)
+      if (signal.aborted) throw cancelledError({ started: 'no' })
+      return await this.#inTurn(request, () => this.#executeInTransaction(request))
+    } finally {
+      this.#aloneQueue.delete(place)
+    }
   }
 
   async #executeInTransaction(request: EngineRequest): Promise<EngineResult> {

@@ -28,6 +28,7 @@ describe('the capture of a DuckDB file', () => {
   let closing: AbortController
   let wholeLists: number
   let changes: number
+  let beforeList: (() => Promise<void>) | null
 
   const opened = async (): Promise<DuckDbEngine> =>
     (engine ??= await openDuckDb({
@@ -85,10 +86,12 @@ describe('the capture of a DuckDB file', () => {
     engine = null
     closing = new AbortController()
     wholeLists = changes = 0
+    beforeList = null
     const checkpoint = async (): Promise<boolean> =>
       (await (await opened()).checkpoint?.()) === true
     const port = {
       writtenBlocks: async (holdMs: number) => {
+        await beforeList?.()
         const written = (await engine?.writtenBlocks?.(holdMs)) ?? null
         if (written?.ranges === null) wholeLists++
         return written
@@ -240,6 +243,26 @@ describe('the capture of a DuckDB file', () => {
     const state = await capture.take([])
     expect([...state.files.keys()]).toEqual([layout.root])
     expect(await query(state, 'SELECT count(*) FROM u')).toBe('0')
+  })
+
+  it('asks for no checkpoint of DDL that the engine has checkpointed meanwhile', async () => {
+    const beginUpdate = async () => {
+      const open = await (await opened()).begin?.({ access: 'write', signal })
+      if (open === undefined) throw new Error('the engine has no transactions')
+      const update = { sql: 'UPDATE t SET h = 0 WHERE n = 1', parameters: [], signal }
+      await collect((await open.execute(update)).batches)
+      return open
+    }
+    let open = await beginUpdate()
+    await run('CREATE TABLE u (n INTEGER)')
+    beforeList = async () => {
+      beforeList = null
+      await open.rollback()
+      await engine?.checkpoint?.()
+      open = await beginUpdate()
+    }
+    expect(await query(await capture.take([]), 'SELECT count(*) FROM u')).toBe('0')
+    await open.rollback()
   })
 
   it.each([true, false])(

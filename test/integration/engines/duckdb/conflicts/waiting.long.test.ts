@@ -287,6 +287,23 @@ it('a migration that commits alone lets an open transaction read on another conn
   expect([await second.commit(), await migrated]).toEqual([true, true])
 })
 
+it('commits the migrations that have waited for a transaction in their order', async () => {
+  await database.close()
+  database = await openWritable(SCHEMA, { commitsSchemaAlone: true })
+  const open = await database.begin(add(1))
+  const names = ['a', 'b', 'c', 'd', 'e', 'f']
+  const made: string[] = []
+  const migrations = []
+  for (const name of names) {
+    const migration = database.run(`CREATE TABLE made_${name} (n INTEGER)`)
+    migrations.push(migration.then(() => made.push(name)))
+    expect(await isWaiting(migration)).toBe(true)
+  }
+  await open.commit()
+  await Promise.all(migrations)
+  expect(made).toEqual(names)
+})
+
 it('ends the wait of a migration that commits alone at its lock timeout', async () => {
   await database.close()
   database = await openWritable(SCHEMA, { commitsSchemaAlone: true })

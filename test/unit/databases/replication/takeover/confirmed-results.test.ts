@@ -47,7 +47,7 @@ it('frees the result of a write or a statement that is not confirmed', async () 
     details: { started: 'no' },
     cause: ambiguous,
   })
-  expect(calls).toEqual(['execute', 'confirm', 'free', 'report'])
+  expect(calls).toEqual(['execute', 'confirm', 'rollback', 'free', 'report'])
 })
 
 it('confirms each statement of a transaction, which may have taken a newer snapshot', async () => {

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { MeshError } from '../../../../../src/base/errors.ts'
 import {
   confirmedResult,
@@ -14,7 +14,7 @@ const answers = () => Promise.resolve(createRowsResult([], []))
 function setUp(execute: () => Promise<unknown>, unconfirmed = 0) {
   const round = Promise.withResolvers<void>()
   const caller = new AbortController()
-  const transaction = { execute, commit: fails, rollback: () => Promise.resolve() }
+  const transaction = { execute, commit: fails, rollback: vi.fn(() => Promise.resolve()) }
   const primary = {
     engine: { execute, begin: () => Promise.resolve(transaction) },
     lease: {
@@ -41,7 +41,7 @@ function setUp(execute: () => Promise<unknown>, unconfirmed = 0) {
     await settle(3)
     return seen
   }
-  return { round, caller, start, primary }
+  return { round, caller, start, primary, transaction }
 }
 
 describe('what may show an unconfirmed commit', () => {
@@ -67,6 +67,14 @@ describe('what may show an unconfirmed commit', () => {
       await settle(3)
       expect(seen.outcome).toBe(refusal)
     })
+  })
+
+  it('rolls back at once, because its transaction may prevent a checkpoint', async () => {
+    const { start, primary, transaction } = setUp(answers, 1)
+    const confirmWrite = vi.fn(() => Promise.reject(new Error('not confirmed')))
+    primary.lease.confirmWrite = confirmWrite
+    expect((await start('statement')).outcome).toBe('ERR_TRANSACTION_LOST')
+    expect([confirmWrite.mock.calls, transaction.rollback.mock.calls]).toEqual([[[true]], [[]]])
   })
 
   it('ends at a cancel, because nothing was kept', async () => {
