@@ -5,7 +5,7 @@ import { errorMessage } from '../../../src/base/errors.ts'
 import { eventually } from '../copies/site.ts'
 import { median, worst } from '../figures.ts'
 import { LabError } from '../lab-error.ts'
-import { type Call, isWrite } from './clients.ts'
+import { type Call, type Habit, isWrite } from './clients.ts'
 import { findDefect } from './copy-check.ts'
 import { unorderedRegisters } from './judge.ts'
 import type { Run, Scenario } from './run.ts'
@@ -21,6 +21,8 @@ const RECOVERY_TIMEOUT_MS = 45_000
 const REPAIR_TIMEOUT_MS = 20_000
 const START_TIMEOUT_MS = 90_000
 const LAG_MS_MAX = 1_500
+/** Shows whether writes go on while the other clients wait, by design, for their own DDL. */
+const STEADY: Habit = { weights: { insert: 1 }, pauseMs: 500 }
 
 interface Step {
   readonly name: SickFaultName
@@ -46,7 +48,7 @@ async function play(run: Run): Promise<void> {
   const steps = chooseSteps(run)
   const times = new Map<string, Times[]>()
   await untilFollowed(site)
-  clients.start([MIXED, MIXED, READER])
+  clients.start([MIXED, MIXED, READER, STEADY])
   await clients.untilWritten(HOSTS, 0)
   try {
     // All engines start now, which takes long on a busy machine.
@@ -114,6 +116,8 @@ async function disturb(
     run.progress(`VIOLATION: ${text}`)
     run.violations.push(`${label}: ${text}`)
   }
+  // A disk that was healed votes again only some seconds later, and two faults leave no quorum.
+  await eventually('all hosts to vote', () => site.leader(), RECOVERY_TIMEOUT_MS)
   const roles = await untilFollowed(site)
   const host = roles[at]
   const other = at === 'primary' ? roles.follower : roles.primary

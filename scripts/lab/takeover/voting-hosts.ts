@@ -59,11 +59,12 @@ export abstract class VotingHosts {
     return (await this.copiesAt(host)).find(({ type }) => type === 'local')?.replication
   }
 
-  /** @throws Error unless a host leads a group whose voters are all up */
+  /** @throws Error unless a host leads a group in which all can vote */
   async leader(): Promise<number> {
     const { leader, voters } = await this.#ask<GroupView>(0, { method: 'coordination-status' })
-    if (leader === null || voters.filter(({ isUp }) => isUp).length < HOSTS.length)
-      throw new Error('a voter is down, or none leads')
+    const voting = voters.filter(({ isUp, problem }) => isUp && problem === undefined)
+    if (leader === null || voting.length < HOSTS.length)
+      throw new Error('a voter is down or cannot vote, or none leads')
     return hostOf(leader.name)
   }
 
