@@ -719,7 +719,8 @@ describe('db:query progress', () => {
       resolve(people())
       const { stderr } = await outcome
       expect(stderr).toMatch(/cancels\r\u001b\[K3 rows in .*\n$/)
-      expect(vi.getTimerCount()).toBe(0)
+      await vi.advanceTimersByTimeAsync(60 * 200)
+      expect(process.stderr.text()).toBe(stderr)
     } finally {
       vi.useRealTimers()
     }
