@@ -7,11 +7,13 @@ import { pipeline } from 'node:stream/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { INTERVAL_MS } from '../../src/databases/archive/history.ts'
+import { RELEASED_VERSIONS } from '../../test/released/recordings.ts'
 import { type NodeProcess, startRdb, TestMesh, until } from '../../test/support/processes/nodes.ts'
 import { readFlags, refuse } from '../flags.ts'
 import { BUCKET, startBucket } from '../lab/archive/bucket.ts'
 import { median } from '../lab/figures.ts'
 import { withClient } from '../lab/visitors/site.ts'
+import { withOtherBuild } from './other-build.ts'
 import { type Bounds, judge, MARGIN, report } from './verdict.ts'
 
 /** Four columns of hashes, which do not compress. */
@@ -20,10 +22,15 @@ const usage = `npm run bench -- archive [flags]
 
 Archives and restores databases of 100 MB and 1 GB. Needs Linux, and SeaweedFS's weed on the PATH.
 
-  --short  a hundredth of that, in one round, to see that the bench runs; too short for figures
-  --check  exit with 1 on a loss to a ratio that the release has published`
+  --against BUILD  a built checkout, or a release (default ${RELEASED_VERSIONS.at(-1)})
+  --short          a hundredth of that, in one round, to see that the bench runs; too short for figures
+  --check          exit with 1 on a loss to the release's restore, or to a recorded ratio`
 const { values: flags } = readFlags(usage, {
-  options: { check: { type: 'boolean' }, short: { type: 'boolean' } },
+  options: {
+    against: { type: 'string', default: RELEASED_VERSIONS.at(-1) ?? '' },
+    check: { type: 'boolean' },
+    short: { type: 'boolean' },
+  },
 })
 if (flags.check && flags.short) refuse('--short is too short for --check: omit one of them')
 const ROUNDS = flags.short ? 1 : 3
@@ -31,7 +38,7 @@ const BYTES = flags.short ? 1e7 : 1e9
 /** The baselines are the figures of 0.5.0. Ten times the data may need a quarter more memory. */
 const BOUNDS = {
   memory: { better: 'lower', baseline: 1.25 / MARGIN },
-  restore: { better: 'lower', baseline: 12.4 / 7, target: 2 },
+  restore: { better: 'lower', target: 2 },
   idle: { better: 'lower', baseline: 0 },
   change: { better: 'lower', baseline: 27 / 1000 },
   commits: { better: 'higher', baseline: 206 / 222 },
@@ -76,9 +83,11 @@ async function peakMb(pid: number | undefined): Promise<number> {
   return Number(/VmHWM:\s*(\d+)/.exec(status)?.[1] ?? 0) / 1e3
 }
 
-async function restore(name: string): Promise<{ seconds: number; mb: number }> {
+async function restore(name: string, checkout?: string): Promise<{ seconds: number; mb: number }> {
   const sinceMs = performance.now()
-  const { child, ended } = startRdb(['archive:restore', `s3://${BUCKET}/${name}`, fileOf('out')])
+  const { child, ended } = startRdb(['archive:restore', `s3://${BUCKET}/${name}`, fileOf('out')], {
+    checkout,
+  })
   let mb = 0
   while (child.exitCode === null && child.signalCode === null)
     mb = Math.max(mb, await delay(50, await peakMb(child.pid)))
@@ -110,13 +119,15 @@ function reportRatio(what: string, [value, base]: readonly [number, number], bou
   report(judge(`${what} (${value.toFixed(1)} / ${base.toFixed(1)})`, value / base, bounds), flags)
 }
 
-async function interleaved(
-  one: () => Promise<number>,
-  other: () => Promise<number>,
-): Promise<[number, number]> {
-  const rounds: Array<[number, number]> = []
-  while (rounds.length < ROUNDS) rounds.push([await one(), await other()])
-  return [median(rounds.map(([first]) => first)), median(rounds.map(([, second]) => second))]
+/** Returns the median of each measure. */
+async function interleaved<Name extends string>(
+  measures: Readonly<Record<Name, () => Promise<number>>>,
+): Promise<Record<Name, number>> {
+  const figures = new Map((Object.keys(measures) as Name[]).map((name) => [name, [] as number[]]))
+  for (let round = 0; round < ROUNDS; round++)
+    for (const [name, own] of figures) own.push(await measures[name]())
+  const medians = [...figures].map(([name, own]) => [name, median(own)])
+  return Object.fromEntries(medians) as Record<Name, number>
 }
 
 try {
@@ -140,12 +151,18 @@ try {
     Key: 'plain',
     Body: await readFile(fileOf('large')),
   })
-  const restoreSeconds = async (): Promise<number> => (await restore('large')).seconds
-  reportRatio(
-    'seconds of a restore, to a download',
-    await interleaved(restoreSeconds, downloadSeconds),
-    BOUNDS.restore,
+  // A restore needs the CPU and a download the disk, so their ratio depends on the machine.
+  const { current, release, download } = await withOtherBuild(flags.against, (checkout) =>
+    interleaved({
+      current: async () => (await restore('large')).seconds,
+      release: async () => (await restore('large', checkout)).seconds,
+      download: downloadSeconds,
+    }),
   )
+  reportRatio('seconds of a restore, to a download', [current, download], {
+    ...BOUNDS.restore,
+    baseline: release / download,
+  })
   reportRatio('MB sent while idle', [((await sentBytes(large)) - first) / 1e6, sizeMb], BOUNDS.idle)
   await large.json([
     'db:query',
@@ -160,11 +177,11 @@ try {
     BOUNDS.change,
   )
   for (const node of [large, plain]) await commitRate(node, 3_000)
-  const rates = await interleaved(
-    () => commitRate(large, INTERVAL_MS),
-    () => commitRate(plain, INTERVAL_MS),
-  )
-  reportRatio('commits a second, to no archive', rates, BOUNDS.commits)
+  const { archived, unarchived } = await interleaved({
+    archived: () => commitRate(large, INTERVAL_MS),
+    unarchived: () => commitRate(plain, INTERVAL_MS),
+  })
+  reportRatio('commits a second, to no archive', [archived, unarchived], BOUNDS.commits)
 } finally {
   await bucket.stop()
   await mesh.stop()

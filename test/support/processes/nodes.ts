@@ -20,7 +20,8 @@ import type { MemberEventView, MemberView } from '../../../src/mesh/membership/v
 import type { NodesView } from '../../../src/databases/views.ts'
 import { collectWarnings, watchLogsIn } from './warnings.ts'
 
-const rdbPath = fileURLToPath(new URL('../../../bin/rdb.js', import.meta.url))
+const ownCheckout = fileURLToPath(new URL('../../..', import.meta.url))
+const rdbOf = (checkout = ownCheckout): string => join(checkout, 'bin', 'rdb.js')
 
 export interface CommandResult {
   readonly code: number | null
@@ -42,9 +43,16 @@ export function startRdb(
     cwd,
     env,
     pauseStdout = false,
-  }: { stdin?: string; cwd?: string; env?: NodeJS.ProcessEnv; pauseStdout?: boolean } = {},
+    checkout,
+  }: {
+    stdin?: string
+    cwd?: string
+    env?: NodeJS.ProcessEnv
+    pauseStdout?: boolean
+    checkout?: string | undefined
+  } = {},
 ): RunningCommand {
-  const child = spawn(process.execPath, [rdbPath, ...args], {
+  const child = spawn(process.execPath, [rdbOf(checkout), ...args], {
     stdio: 'pipe',
     ...(cwd === undefined ? {} : { cwd }),
     env: { ...process.env, NO_COLOR: '1', ...env },
@@ -270,7 +278,7 @@ export class TestMesh {
     const child = spawn(
       process.execPath,
       [
-        checkout === undefined ? rdbPath : join(checkout, 'bin', 'rdb.js'),
+        rdbOf(checkout),
         'start',
         '--name',
         name,
