@@ -141,11 +141,12 @@ try {
     [await peakMb(large.child.pid), await peakMb(small.child.pid)],
     BOUNDS.memory,
   )
-  reportRatio(
-    'MB of a restore, to a tenth',
-    [(await restore('large')).mb, (await restore('small')).mb],
-    BOUNDS.memory,
-  )
+  // The peak of a short restore depends on when garbage is collected.
+  const peaks = await interleaved({
+    large: async () => (await restore('large')).mb,
+    small: async () => (await restore('small')).mb,
+  })
+  reportRatio('MB of a restore, to a tenth', [peaks.large, peaks.small], BOUNDS.memory)
   await bucket.client.putObject({
     Bucket: BUCKET,
     Key: 'plain',
