@@ -74,9 +74,11 @@ async function startPair(roundTripMs: number, bytesPerMs: number, settings: Node
 }
 
 it('answers the first read in under 2.5 round trips, on libp2p', async () => {
-  const { read, directBytes } = await startPair(400, Infinity)
+  // On a shorter line, the work of a busy machine would look like one more round trip.
+  const roundTripMs = 800
+  const { read, directBytes } = await startPair(roundTripMs, Infinity)
   const { tookMs, route } = await read('small')
-  expect(tookMs / 400).toBeLessThan(2.5)
+  expect(tookMs / roundTripMs).toBeLessThan(2.5)
   expect([route?.transport, await directBytes()]).toEqual(['libp2p', 0])
 })
 
