@@ -361,7 +361,10 @@ export class DatabaseCapture implements Capture {
     return (later?.obstacle ?? null) !== null
   }
 
-  /** A commit that is alone may pass through the log. The engine answers after its checkpoint. */
+  /**
+   * Whether a checkpoint has ended since `head` was read. It first waits for a change of the schema
+   * that is committing, which may be in the log for a moment before its own checkpoint.
+   */
   async #isCheckpointed(file: OpenFile, head: Buffer): Promise<boolean> {
     await this.#list()
     return !head.equals(await readRecent(file, HEAD))

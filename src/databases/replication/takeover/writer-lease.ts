@@ -254,8 +254,8 @@ export class WriterLease {
 
   /**
    * Waits until all commits so far may be acknowledged.
-   * @param isInTransaction the caller then gives up when the follower needs a checkpoint, which
-   * its own transaction would prevent for the whole wait
+   * @param isInTransaction ends the wait as soon as the follower needs a checkpoint, because the
+   * caller's open transaction may prevent that checkpoint
    * @throws MeshError ERR_QUERY_AMBIGUOUS
    */
   async confirmWrite(isInTransaction = false): Promise<void> {

@@ -276,8 +276,8 @@ export class DatabaseFileEngine extends Engine {
   }
 
   /**
-   * Waits for the open transactions first, so that it is in nobody's way meanwhile, and for earlier
-   * statements of its kind, with which it would only conflict.
+   * Runs a change of the schema that commits alone. It begins after the open transactions, so that
+   * it blocks none of them, and after earlier such changes, with which it would conflict.
    */
   async #executeAlone(request: EngineRequest): Promise<EngineResult> {
     const { signal, lockTimeoutMs = Infinity } = request
