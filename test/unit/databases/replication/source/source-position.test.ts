@@ -4,6 +4,10 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { silentLog } from '../../../../../src/base/log.ts'
 import { systemClock } from '../../../../../src/base/time/system-clock.ts'
+import {
+  NoStateError,
+  PreventedCheckpoint,
+} from '../../../../../src/databases/replication/follow-error.ts'
 import { Source } from '../../../../../src/databases/replication/source/source.ts'
 
 let folder: string
@@ -63,4 +67,17 @@ it.each([
   expect(needed).toBe(taken.stamp.sequence + states - 1)
   expect((await source.latest()).stamp.sequence).toBe(needed)
   expect(whileTaking).toHaveBeenCalledTimes(states)
+})
+
+it.each([
+  [new PreventedCheckpoint('shop'), true],
+  [new NoStateError('the file is being rewritten', 'Wait.'), false],
+])('after %s, awaitsCheckpoint is %s until the next state', async (error, awaits) => {
+  whileTaking.mockImplementationOnce(() => {
+    throw error
+  })
+  await source.check()
+  expect(source.awaitsCheckpoint).toBe(awaits)
+  await source.check()
+  expect(source.awaitsCheckpoint).toBe(false)
 })
