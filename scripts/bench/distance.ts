@@ -4,13 +4,15 @@
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import pg from 'pg'
+import { SETTLED_AFTER_MS } from '../../src/base/process/heap-growth.ts'
 import { connect } from '../../src/index.ts'
 import { collect } from '../../test/support/collect.ts'
 import { FarNodes, FarServers } from '../../test/support/processes/far-servers.ts'
 import { until } from '../../test/support/processes/nodes.ts'
 import { readFlags } from '../flags.ts'
 import { median } from '../lab/figures.ts'
-import { judge, report } from './verdict.ts'
+import { judgeRounds } from './rounds.ts'
+import { judge, report, type Verdict } from './verdict.ts'
 
 type Work = () => Promise<unknown>
 
@@ -41,7 +43,6 @@ interface PostgresLayout {
 const ROUNDS = 3
 /** A round repeats its work for this long, so that short pages meet writes too. */
 const ROUND_MS = 400
-/** The first reads pay for starting the parser and compiling the node's code. */
 const WARM_UP_MS = 3_000
 const READS = 20
 const COOKIE_VISITS = 15
@@ -89,10 +90,10 @@ let staleReads = 0
 /** Ends what the running layout has started. */
 const closers: Work[] = []
 
-function reportRow(row: string, figure: number, unit: string, limits: Limits, ms: number): void {
+function judgeRow(row: string, figure: number, unit: string, limits: Limits, ms: number): Verdict {
   const name = `${row} (${ms.toFixed(1)} ms), ${unit}`
   const { text, isLoss } = judge(name, figure, { better: 'lower', ...limits })
-  report({ text, isLoss: limits.baseline === undefined ? figure > limits.target : isLoss }, flags)
+  return { text, isLoss: limits.baseline === undefined ? figure > limits.target : isLoss }
 }
 
 async function roundMs(work: Work, forMs = ROUND_MS): Promise<number> {
@@ -102,22 +103,42 @@ async function roundMs(work: Work, forMs = ROUND_MS): Promise<number> {
   return (performance.now() - startedMs) / times
 }
 
-/** Rounds on a direct connection and at the node alternate, because the machine's speed drifts. */
-async function compare(row: string, limits: Limits, direct: Work, atNode: Work): Promise<void> {
-  const rounds: Array<{ directMs: number; ms: number }> = []
-  while (rounds.length < ROUNDS) {
-    // Where the node is many times faster, one direct round is exact enough.
-    const knownMs = limits.target < 1 ? rounds[0]?.directMs : undefined
-    rounds.push({ directMs: knownMs ?? (await roundMs(direct)), ms: await roundMs(atNode) })
-  }
-  const ratio = median(rounds.map(({ ms, directMs }) => ms / directMs))
-  reportRow(row, ratio, '× direct', limits, median(rounds.map(({ ms }) => ms)))
+/**
+ * A node collects the garbage of its start, and loses its optimized code with it. The reads after
+ * that pay for starting the parser or engine, and for compiling the code.
+ */
+async function warmUp(work: Work): Promise<void> {
+  await delay(SETTLED_AFTER_MS + 1_000)
+  await roundMs(work, WARM_UP_MS)
 }
 
-async function countTrips(row: string, limits: Limits, work: Work): Promise<void> {
-  const rounds: number[] = []
-  while (rounds.length < ROUNDS) rounds.push(await roundMs(work))
-  reportRow(row, median(rounds) / REGIONS_MS, 'round trips', limits, median(rounds))
+/** Reports the time of work in a unit whose time is taken anew in each round. */
+async function measure(
+  row: string,
+  limits: Limits,
+  unit: { readonly name: string; readonly ms: () => Promise<number> },
+  work: Work,
+): Promise<void> {
+  const verdicts = await judgeRounds(
+    { unitMs: unit.ms, ms: () => roundMs(work) },
+    ROUNDS,
+    (all) => {
+      const figure = median(all.map(({ ms, unitMs }) => ms / unitMs))
+      return [judgeRow(row, figure, unit.name, limits, median(all.map(({ ms }) => ms)))]
+    },
+  )
+  for (const verdict of verdicts) report(verdict, flags)
+}
+
+async function compare(row: string, limits: Limits, direct: Work, atNode: Work): Promise<void> {
+  // Where the node is many times faster, one direct round is exact enough.
+  const knownMs = limits.target < 1 ? await roundMs(direct) : undefined
+  const ms = async (): Promise<number> => knownMs ?? (await roundMs(direct))
+  await measure(row, limits, { name: '× direct', ms }, atNode)
+}
+
+function countTrips(row: string, limits: Limits, work: Work): Promise<void> {
+  return measure(row, limits, { name: 'round trips', ms: () => Promise.resolve(REGIONS_MS) }, work)
 }
 
 async function clientAt(port: number, database = 'postgres'): Promise<pg.Client> {
@@ -183,7 +204,7 @@ async function onPostgres(name: string, layout: PostgresLayout): Promise<void> {
   const { here, elsewhere, dataDir } = await startNodes(servers, layout)
   const [direct, reader] = [await clientAt(servers.farPort), await clientAt(here)]
   const writers = { none: null, here: await clientAt(here), elsewhere: await clientAt(elsewhere) }
-  await roundMs(() => Promise.all([page(reader, false), write(writers.here)]), WARM_UP_MS)
+  await warmUp(() => Promise.all([page(reader, false), write(writers.here)]))
   for (const begins of [false, true])
     for (const [place, writer] of Object.entries(writers))
       await besideWrites(writer, 'visits', (written) =>
@@ -235,7 +256,7 @@ async function withCookie(name: string): Promise<void> {
     await page(reader, begins, () => written)
     return performance.now() - startedMs
   }
-  await roundMs(() => page(far, false), WARM_UP_MS)
+  await warmUp(() => page(far, false))
   for (const begins of [false, true]) {
     const times: number[] = []
     while (times.length < COOKIE_VISITS) {
@@ -243,13 +264,8 @@ async function withCookie(name: string): Promise<void> {
       await visitMs(far, near, begins)
     }
     const ratio = median(times) / (await roundMs(() => page(direct, begins)))
-    reportRow(
-      `${name}, ${begins ? 'BEGIN' : 'plain'}`,
-      ratio,
-      '× direct',
-      RECIPE.limits,
-      median(times),
-    )
+    const row = `${name}, ${begins ? 'BEGIN' : 'plain'}`
+    report(judgeRow(row, ratio, '× direct', RECIPE.limits, median(times)), flags)
   }
 }
 
@@ -264,8 +280,7 @@ async function onDuckDb(name: string): Promise<void> {
   const localRead = ['db:query', 'shop', '/*+ rdb: local-only */ FROM others']
   await until('the copy', async () => (await node.rdb(localRead)).code === 0)
   const [reader, here] = [await clientAt(port, 'shop'), await clientAt(port, 'shop')]
-  // The first pages pay for starting the engine and compiling the node's code.
-  for (let pages = 0; pages < 10; pages++) await Promise.all([page(reader, false), write(here)])
+  await warmUp(() => Promise.all([page(reader, false), write(here)]))
   const rows = [
     ['none', null, 'others'],
     ['here, another table', here, 'others'],
