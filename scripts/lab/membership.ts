@@ -37,6 +37,8 @@ interface Lab {
   /** True if the hosts have a Docker bridge, and the nodes the configuration of docs/deploy. */
   readonly isDeployed: boolean
   readonly dataNodes: number
+  /** Another built checkout, whose nodes run instead. */
+  readonly checkout?: string
 }
 
 const settleMs = 10_000
@@ -204,9 +206,10 @@ export async function measure(system: System, parts: readonly Part[], lab: Lab):
   return figures
 }
 
-function createProgram(system: System, folder: string, { isDeployed, dataNodes }: Lab): Program {
+function createProgram(system: System, folder: string, lab: Lab): Program {
   if (system === 'serf') return createSerfProgram(folder)
-  return isDeployed ? createDeployedProgram(folder) : createMeshProgram(folder, dataNodes)
+  if (lab.isDeployed) return createDeployedProgram(folder)
+  return createMeshProgram(folder, lab.dataNodes, lab.checkout)
 }
 
 /** Adds to `figures`; returns the steps that are left when one failed. */

@@ -5,8 +5,8 @@ import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { addressOf } from './addresses.ts'
+import { CHECKOUT } from './lab-node.ts'
 import type { Said, Sighting } from './sightings.ts'
 
 export type System = 'mesh' | 'serf'
@@ -27,13 +27,12 @@ export interface Program {
   read(line: string): Said | null
 }
 
-/** Of the checkout that this file lies in; `npm run lab` builds it first. */
-const rdbPath = fileURLToPath(new URL('../../bin/rdb.js', import.meta.url))
+const rdbOf = (checkout: string): string => join(checkout, 'bin', 'rdb.js')
 
 /** Generates the cluster key that all hosts of a mesh share. */
-export function createMeshKey(folder: string): void {
+export function createMeshKey(folder: string, checkout = CHECKOUT): void {
   const keyFolder = join(folder, 'key')
-  execFileSync(process.execPath, [rdbPath, 'keys:generate', '--data-dir', keyFolder], {
+  execFileSync(process.execPath, [rdbOf(checkout), 'keys:generate', '--data-dir', keyFolder], {
     stdio: 'ignore',
   })
 }
@@ -58,8 +57,8 @@ export function prepareDatabase(folder: string, host: number): string {
 }
 
 /** The first `dataNodes` hosts get a database, which makes the others application nodes. */
-export function createMeshProgram(folder: string, dataNodes = 0): Program {
-  createMeshKey(folder)
+export function createMeshProgram(folder: string, dataNodes = 0, checkout = CHECKOUT): Program {
+  createMeshKey(folder, checkout)
   return {
     system: 'mesh',
     port: 7400,
@@ -67,7 +66,7 @@ export function createMeshProgram(folder: string, dataNodes = 0): Program {
     read: readMeshLine,
     command: (host, { seed, isNew }) => [
       process.execPath,
-      rdbPath,
+      rdbOf(checkout),
       'start',
       '--data-dir',
       prepareDataDir(folder, host, isNew),
@@ -102,7 +101,7 @@ export function createDeployedProgram(folder: string): Program {
       const dataDir = prepareDataDir(folder, host, isNew)
       writeFileSync(join(dataDir, 'reedbase.yaml'), config, { mode: 0o600 })
       const flags = ['--data-dir', dataDir, '--name', nameOf(host), '--log-format', 'json']
-      return [process.execPath, rdbPath, 'start', ...flags]
+      return [process.execPath, rdbOf(CHECKOUT), 'start', ...flags]
     },
   }
 }

@@ -2,7 +2,7 @@
 import { measure as measureElections } from '../../lab/elect/main.ts'
 import { measure as measureMembership } from '../../lab/membership.ts'
 import { checkMachine } from '../../lab/ownership.ts'
-import type { Figure, Part } from './part.ts'
+import { type Figure, onlyHere, type Part } from './part.ts'
 
 type Found = ReadonlyArray<{ readonly name: string; readonly value: number }>
 /** `pattern` finds the figure among those of the lab. */
@@ -32,7 +32,7 @@ function membership(
   runs: Readonly<Record<string, number>>,
   wanted: readonly Wanted[],
 ): Part {
-  return async ({ hasPeers }) => {
+  return async ({ checkout, hasPeers }) => {
     checkMachine(hasPeers ? ['serf'] : [])
     const steps = Object.entries(runs).map(([experiment, count]) => ({
       experiment,
@@ -42,7 +42,7 @@ function membership(
       measureMembership(system, [{ nodes, steps }], {
         settings: { runs: 1, seconds: 60, percent: 0, progress },
         limits: { rate: null, delayMs: null },
-        ...{ logFolder: null, isDeployed: false, dataNodes: 0 },
+        ...{ logFolder: null, isDeployed: false, dataNodes: 0, checkout },
       })
     return pick(wanted, await run('mesh'), 'Serf', hasPeers ? await run('serf') : null)
   }
@@ -53,8 +53,11 @@ export const tenHosts = membership(10, { leave: 5, idle: 1 }, [
   { name: 'a change reaches all of 10, ms', pattern: /^leave/, target: 50 },
 ])
 
-export const thirtyHosts = membership(30, { leave: 5, cut: 3, 'kill-third': 3 }, [
-  { name: 'a change reaches all of 30, ms', pattern: /^leave/, target: 50, published: 58 },
+export const thirtyHosts = membership(30, { leave: 9 }, [
+  { name: 'a change reaches all of 30, ms', pattern: /^leave/, target: 50 },
+])
+
+export const failures = membership(30, { cut: 3, 'kill-third': 3 }, [
   {
     name: 'all of 30 know of a host that is cut off, ms',
     pattern: /^host cut.*last.*median/,
@@ -63,11 +66,11 @@ export const thirtyHosts = membership(30, { leave: 5, cut: 3, 'kill-third': 3 },
   { name: 'all know that a third of 30 were killed, ms', pattern: /third.*median/, target: 5_000 },
 ])
 
-export const elections: Part = async ({ hasPeers }) => {
+export const elections = onlyHere(async ({ hasPeers }) => {
   checkMachine(hasPeers ? ['etcd'] : [])
   const settings = { runs: 9, seconds: 0, isShort: false, progress }
   const run = (system: 'mesh' | 'etcd'): Promise<Found> =>
     measureElections(system, { names: ['kill'], settings, logFolder: null })
   const wanted = { name: 'a new leader after a kill, ms', pattern: /median/, target: 500 }
   return pick([wanted], await run('mesh'), 'etcd', hasPeers ? await run('etcd') : null)
-}
+})

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { silentLog } from '../../../src/base/log.ts'
 import { systemClock } from '../../../src/base/time/system-clock.ts'
@@ -15,11 +15,7 @@ import { createSystemLoadProbe } from '../../../src/mesh/load/host/system-load-p
 import { createMesh } from '../../../src/mesh/transport/libp2p/mesh.ts'
 import { createFile, eventually } from '../../lab/copies/site.ts'
 import { median } from '../../lab/figures.ts'
-import type { Figure, Part } from './part.ts'
-
-const { connect, createNode } = (await import(
-  new URL('../../../dist/index.js', import.meta.url).href
-)) as typeof Library
+import { type Figure, onlyHere, type Part } from './part.ts'
 
 const PEERS = fileURLToPath(new URL('peers.ts', import.meta.url))
 const EMPTY = { databases: { d: { engine: 'empty' } } }
@@ -33,12 +29,15 @@ const WARM_QUERIES = 5_000
 interface Site {
   readonly folder: string
   readonly node: Library.MeshNode
+  readonly connect: typeof Library.connect
   /** Starts a process with this many peers. Returns their addresses. */
   readonly startPeers: (count: number, settings?: Library.NodeSettings) => Promise<string[]>
 }
 
 function onSite(measure: (site: Site) => Promise<readonly Figure[]>): Part {
-  return async () => {
+  return async ({ checkout }) => {
+    const libraryUrl = pathToFileURL(join(checkout, 'dist/index.js')).href
+    const { connect, createNode } = (await import(libraryUrl)) as typeof Library
     const folder = await mkdtemp(join(tmpdir(), 'reedbase-design-'))
     // The bench's own load must not make a node refuse work.
     const settingsOf = (name: string): Library.NodeSettings => ({
@@ -55,7 +54,7 @@ function onSite(measure: (site: Site) => Promise<readonly Figure[]>): Part {
         seeds,
         ...settings,
       }))
-      const child = spawn(process.execPath, [PEERS, JSON.stringify(all)], {
+      const child = spawn(process.execPath, [PEERS, libraryUrl, JSON.stringify(all)], {
         stdio: ['pipe', 'pipe', 'inherit'],
       })
       children.push(child)
@@ -63,7 +62,7 @@ function onSite(measure: (site: Site) => Promise<readonly Figure[]>): Part {
       throw new Error('the peers did not start')
     }
     try {
-      return await measure({ folder, node, startPeers })
+      return await measure({ folder, node, connect, startPeers })
     } finally {
       await Promise.all(
         children.map((child) => (child.kill('SIGKILL') ? once(child, 'exit') : Promise.resolve())),
@@ -103,7 +102,7 @@ async function run(
 }
 
 /** A cycle reads the load, and pings nine nodes, with the code that a node uses for both. */
-export const measurements = onSite(async ({ startPeers }) => {
+const cycleOfMeasurements = onSite(async ({ startPeers }) => {
   const addresses = await startPeers(9)
   const probe = createSystemLoadProbe()
   const mesh = await createMesh({
@@ -130,6 +129,8 @@ export const measurements = onSite(async ({ startPeers }) => {
   }
 })
 
+export const measurements = onlyHere(cycleOfMeasurements)
+
 /** Takes the time that the node reports for each route. Two cores cannot carry a hundred peers. */
 export const decision = onSite(async ({ node, startPeers }) => {
   await Promise.all([startPeers(REAL_PEERS / 2, EMPTY), startPeers(REAL_PEERS / 2, EMPTY)])
@@ -142,10 +143,10 @@ export const decision = onSite(async ({ node, startPeers }) => {
   while (times.length < 2 * WARM_QUERIES) times.push((await run(node, 'SELECT')).decisionUs)
   await hasAll()
   const name = `a node's decision among ${REAL_PEERS} peers, µs`
-  return [{ name, value: median(times.slice(WARM_QUERIES)), target: 100, published: 140 }]
+  return [{ name, value: median(times.slice(WARM_QUERIES)), target: 100 }]
 })
 
-export const forwarding = onSite(async ({ folder, startPeers }) => {
+export const forwarding = onSite(async ({ folder, connect, startPeers }) => {
   const path = join(folder, 'flights.duckdb')
   await createFile(path, FLIGHTS)
   await Promise.all([startPeers(1, { databases: { d: path } }), startPeers(1)])

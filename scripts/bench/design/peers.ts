@@ -1,12 +1,12 @@
 /**
- * Runs nodes in one process until its stdin closes, and prints their addresses. Its
- * argument is JSON: the settings of each node. The engine `empty` answers without any work.
+ * Runs nodes in one process until its stdin closes, and prints their addresses. Its arguments are
+ * the library's URL, and the settings of each node as JSON. The engine `empty` answers without any
+ * work.
  */
 import type * as Library from '../../../src/index.ts'
 
-const { createNode, createRowsResult } = (await import(
-  new URL('../../../dist/index.js', import.meta.url).href
-)) as typeof Library
+const [libraryUrl = '', allSettings = '[]'] = process.argv.slice(2)
+const { createNode, createRowsResult } = (await import(libraryUrl)) as typeof Library
 
 const empty: Library.EngineFactory = ({ database }) =>
   Promise.resolve({
@@ -19,7 +19,7 @@ const empty: Library.EngineFactory = ({ database }) =>
 
 process.stdin.resume().on('close', () => process.exit(0))
 const addresses: string[] = []
-for (const settings of JSON.parse(process.argv[2] ?? '[]') as Library.NodeSettings[]) {
+for (const settings of JSON.parse(allSettings) as Library.NodeSettings[]) {
   const node = await createNode(settings, { engines: { empty } })
   node.messages.handle('bench.take', () => undefined)
   addresses.push(...node.tcpMultiaddrs.slice(0, 1))
