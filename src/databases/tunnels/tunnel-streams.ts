@@ -3,7 +3,7 @@
  * direct connection in the background. With older peers, sessions wait for the direct connection.
  */
 import { background } from '../../base/background.ts'
-import { notStarted } from '../../base/errors.ts'
+import { MeshError, notStarted } from '../../base/errors.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
 import { MovableStream } from '../../base/streams/multiplexer/movable-stream.ts'
 import { Multiplexer } from '../../base/streams/multiplexer/multiplexer.ts'
@@ -81,7 +81,7 @@ export class TunnelStreams {
   }
 
   async #connect(): Promise<Multiplexer> {
-    const { streams, clock, log } = this.#deps
+    const { streams, clock } = this.#deps
     const peerId = this.#peerId
     if (this.#multiplexer?.takesMore !== true) {
       const first = await streams.open(peerId, MOVABLE_TUNNELS_PROTOCOL)
@@ -89,16 +89,20 @@ export class TunnelStreams {
     }
     this.#retryAtMs = clock.nowMs() + DIRECT_RETRY_MS
     const { stream } = this.#multiplexer
-    if (stream instanceof MovableStream && stream.canMove)
-      background(this.#move(stream), (error) =>
-        log.debug({ peerId, error: error.message }, 'PostgreSQL sessions stay on libp2p'),
-      )
+    if (stream instanceof MovableStream && stream.canMove) background(this.#move(stream))
     return this.#multiplexer
   }
 
   async #move(carrier: MovableStream): Promise<void> {
-    const direct = await this.#deps.streams.openAlone?.(this.#peerId, MOVABLE_TUNNELS_PROTOCOL)
-    if (direct !== undefined) carrier.moveTo(direct)
+    const { streams, log } = this.#deps
+    const peerId = this.#peerId
+    try {
+      const direct = await streams.openAlone?.(peerId, MOVABLE_TUNNELS_PROTOCOL)
+      if (direct !== undefined) carrier.moveTo(direct)
+    } catch (error) {
+      if (!(error instanceof MeshError)) throw error
+      log.debug({ peerId, error: error.message }, 'PostgreSQL sessions stay on libp2p')
+    }
   }
 
   async #connectToOlder(): Promise<Multiplexer> {

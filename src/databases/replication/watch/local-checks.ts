@@ -1,6 +1,5 @@
 /** Hashes the local copy afresh for `rdb db:verify`, whichever node runs the command. */
 import { anySignal } from '../../../base/any-signal.ts'
-import { background } from '../../../base/background.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
 import { type Clock, pause, type Timer, waitAtMost } from '../../../base/time/clock.ts'
@@ -115,7 +114,7 @@ export class LocalChecks {
     const job: Job = { work, findings, end, expiry: null }
     this.#jobs.set(id, job)
     // The next question gets the error.
-    background(findings, () => undefined)
+    findings.catch(() => undefined)
     return job
   }
 }

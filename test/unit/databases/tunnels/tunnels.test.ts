@@ -57,11 +57,13 @@ function open(
     streams.push(Object.assign(a, { isAlone }))
     return a
   }
-  /** Each completes a direct connection, which seems to come from the given peer. */
-  const dials: Array<(peerId?: string) => void> = []
+  /** Each completes a direct connection, which seems to come from the given peer, or fails it. */
+  const dials: Array<(peerId?: string | MeshError) => void> = []
   const openAlone = () =>
-    new Promise<MemoryByteStream>((resolve) => {
-      dials.push((peerId) => resolve(openMovable(true, peerId)))
+    new Promise<MemoryByteStream>((resolve, reject) => {
+      dials.push((peerId) =>
+        peerId instanceof MeshError ? reject(peerId) : resolve(openMovable(true, peerId)),
+      )
     })
   const carriers = () => streams.filter(({ isClosed }) => !isClosed).map(({ isAlone }) => isAlone)
   const openStream = (_peerId: string, protocol: string): Promise<MemoryByteStream> => {
@@ -545,12 +547,15 @@ describe('tunnels', () => {
     },
   )
 
-  it("stay on libp2p rather than move to another peer's connection, and try again", async () => {
+  it.each([
+    ["the direct connection is another peer's", 'another'],
+    ['no direct connection opens', new MeshError('ERR_PEER_UNREACHABLE', 'it takes none')],
+  ])('stay on libp2p if %s, and try again', async (_why, outcome) => {
     const { take, dials, carriers, clock } = open()
     const { receiver } = await take()
-    dials.shift()?.('another')
+    dials.shift()?.(outcome)
     await settle()
-    expect(carriers()).toEqual([false])
+    expect([carriers(), takeUnexpected()]).toEqual([[false], []])
     clock.advance(61_000)
     await take()
     dials.shift()?.()
