@@ -104,15 +104,15 @@ async function roundMs(work: Work, forMs = ROUND_MS): Promise<number> {
 }
 
 /**
- * A node collects the garbage of its start, and loses its optimized code with it. The reads after
- * that pay for starting the parser or engine, and for compiling the code.
+ * Waits for a node's first garbage collection, which discards its optimized code. Then runs work
+ * until the parser or engine has started, and the code is optimized again.
  */
 async function warmUp(work: Work): Promise<void> {
   await delay(SETTLED_AFTER_MS + 1_000)
   await roundMs(work, WARM_UP_MS)
 }
 
-/** Reports the time of work in a unit whose time is taken anew in each round. */
+/** Reports the time of work as a multiple of the unit's time, such as a direct connection's. */
 async function measure(
   row: string,
   limits: Limits,

@@ -37,7 +37,7 @@ interface Lab {
   /** True if the hosts have a Docker bridge, and the nodes the configuration of docs/deploy. */
   readonly isDeployed: boolean
   readonly dataNodes: number
-  /** Another built checkout, whose nodes run instead. */
+  /** The built checkout whose nodes run. Default: this one. */
   readonly checkout?: string
 }
 
