@@ -61,8 +61,11 @@ function filesAt(source: string, path: string): BuildFile[] {
   const status = statSync(source)
   if (!status.isDirectory())
     return [{ source, path, sizeBytes: status.size, version: `${status.ino}:${status.mtimeMs}` }]
+  const isNeeded = (name: string): boolean =>
+    !neverLoaded.test(name) ||
+    (path === 'dist/bundle' && name.endsWith('.map') && process.sourceMapsEnabled)
   return readdirSync(source)
-    .filter((name) => (path === 'dist/bundle' ? !name.endsWith('.ts') : !neverLoaded.test(name)))
+    .filter(isNeeded)
     .flatMap((name) => filesAt(`${source}/${name}`, `${path}/${name}`))
 }
 

@@ -1,11 +1,12 @@
-import { BlockList, isIPv6 } from 'node:net'
+import { BlockList, isIP } from 'node:net'
 
 const loopback = new BlockList()
 loopback.addSubnet('127.0.0.0', 8, 'ipv4')
 loopback.addAddress('::1', 'ipv6')
 
 export function isLoopback(address: string): boolean {
-  return loopback.check(address, isIPv6(address) ? 'ipv6' : 'ipv4')
+  // `isIPv6` would compile its large pattern for an IPv4 address too, which slows a node's start.
+  return loopback.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4')
 }
 
 /**
@@ -14,7 +15,7 @@ export function isLoopback(address: string): boolean {
  */
 export function sourceOf(remoteAddress: string): string {
   const [address = ''] = remoteAddress.replace(/^::ffff:(?=\d+\.)/i, '').split('%')
-  if (!isIPv6(address) || isLoopback(address)) return address
+  if (isIP(address) !== 6 || isLoopback(address)) return address
   const [head = [], tail = []] = address
     .split('::')
     .map((half) => half.split(':').filter((group) => group !== ''))

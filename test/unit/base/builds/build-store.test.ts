@@ -28,6 +28,14 @@ it('shares one copy of a build, which a rebuild leaves alone', () => {
   expect(fs.readFileSync(join(first, MAIN), 'utf8')).toBe('first')
 })
 
+it.each([true, false])('copies the source maps if Node reads them: %s', (isEnabled) => {
+  const before = process.sourceMapsEnabled
+  onTestFinished(() => process.setSourceMapsEnabled(before))
+  process.setSourceMapsEnabled(isEnabled)
+  write(`${MAIN}.map`, '{}')
+  expect(fs.existsSync(join(hold(), `${MAIN}.map`))).toBe(isEnabled)
+})
+
 it('does not use a copy with a damaged file', () => {
   fs.truncateSync(join(hold(), MAIN))
   expect(fs.readFileSync(join(hold(), MAIN), 'utf8')).toBe('first')
