@@ -34,6 +34,8 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
   readonly askCommitted: (peerId: string, database: string) => Promise<string | null>
   /** Asks a peer how far its copy has got. Never rejects. */
   readonly askShown?: (peerId: string, database: string) => Promise<string | null>
+  /** Asks a peer for `Copy.answersInTime`. Never rejects. */
+  readonly askInTime?: (peerId: string, database: string) => Promise<boolean>
   /** Asks a peer for `Copy.reaches`. Never rejects. */
   readonly askReached: (
     peerId: string,

@@ -21,6 +21,7 @@ import {
   NEXT_TRANSACTION,
   UNSENT,
   NO_POSITION,
+  OVERDUE,
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
   POSITION_TYPE,
@@ -77,6 +78,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     askPosition: (primary, database, mayBeShared) => positions.ask(primary, database, mayBeShared),
     askCommitted: (peerId, database) => positions.askCommitted(peerId, database),
     askShown: (peerId, database) => positions.askShown(peerId, database),
+    askInTime: (peerId, database) => positions.askInTime(peerId, database),
     askCommits: (peerId, database, question) => positions.askCommits(peerId, database, question),
     askReached: (peerId, database, position) => positions.askReached(peerId, database, position),
     announce: (offers) => membership.driver.updateSelf({ databases: offers }),
@@ -131,8 +133,10 @@ async function answer(databases: Databases, request: PositionRequest): Promise<s
   if (about === null) return (await database.local?.engine.failover?.position()) ?? ''
   if (about === NEXT_TRANSACTION)
     return (await database.local?.engine.failover?.nextTransaction?.()) ?? NO_POSITION
-  if (about === SHOWN) return (await database.reads.positions.shownHere()) ?? NO_POSITION
-  if (about === COMMITTED) return (await database.reads.positions.committedHere()) ?? NO_POSITION
+  const { positions } = database.reads
+  if (about === SHOWN)
+    return (await positions.shownHere()) ?? (positions.isOverdueHere ? OVERDUE : NO_POSITION)
+  if (about === COMMITTED) return (await positions.committedHere()) ?? NO_POSITION
   const question = decodeCommitQuestion(about)
   if (question !== null) return encodeCommits((await database.local?.commitsFor(question)) ?? null)
   const hasReached = await database.local?.reaches(about)

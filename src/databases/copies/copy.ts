@@ -36,6 +36,8 @@ export interface Copy {
   reaches(position: string): Promise<boolean | null>
   /** A position that covers all that it has shown; null without an answer. */
   shown(): Promise<string | null>
+  /** Waits for its answer to a question. Returns false if that is overdue. */
+  answersInTime(): Promise<boolean>
   /** The position of its last commit; null unless it answers as the primary. */
   committed(): Promise<string | null>
   /** The commits of a PostgreSQL primary that a replica may lack; null without a list. */

@@ -65,6 +65,10 @@ export class PeerCopy implements Copy {
     return (await this.#deps.askShown?.(this.#peerId, this.#database)) ?? null
   }
 
+  async answersInTime(): Promise<boolean> {
+    return (await this.#deps.askInTime?.(this.#peerId, this.#database)) ?? true
+  }
+
   committed(): Promise<string | null> {
     return this.#deps.askCommitted(this.#peerId, this.#database)
   }

@@ -237,6 +237,11 @@ export class ReadPositions {
     return this.#ofLocal.ask()
   }
 
+  /** Whether the local copy has left a question unanswered beyond its timeout. */
+  get isOverdueHere(): boolean {
+    return this.#ofLocal.isOverdue
+  }
+
   /** The position of the last commit if the local copy is the primary, otherwise null. */
   async committedHere(): Promise<string | null> {
     return this.#deps.local()?.isSource === true ? await this.#ofLocal.ask() : null

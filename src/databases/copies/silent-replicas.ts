@@ -4,14 +4,15 @@
  * for its position. That question takes the same way as the work, also through a peer.
  */
 import { background } from '../../base/background.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import { type Clock, pause } from '../../base/time/clock.ts'
 import { SilentPeers } from '../../query-protocol/client/silent-peers.ts'
 import type { Copy } from './copy.ts'
 
 /** Timeout for the question, and its limit after slow answers. Both keep a stall below 2 s. */
 const ANSWER_MS = 700
 const SLOW_ANSWER_MS = 1_000
-const QUESTIONS_MAX = 10
+const ASK_AGAIN_MS = 100
+const ASK_FOR_MS = 60_000
 
 /** Ends a watch. Each answer of a replica shows that it is only busy. */
 export type Unwatch = (hasAnswered: boolean) => void
@@ -77,11 +78,10 @@ export class SilentReplicas {
   async #ping(peerId: string): Promise<void> {
     const { copyAt, clock } = this.#deps
     // A question to a peer times out after a second, also at a replica that answers others.
-    for (let questions = 0; questions < QUESTIONS_MAX; questions++) {
-      const askedMs = clock.nowMs()
-      if ((await copyAt(peerId)?.shown()) !== null) return
-      // Older peers, and servers that report no timeline, answer at once without a position.
-      if (clock.nowMs() - askedMs < ANSWER_MS) return
+    const untilMs = clock.nowMs() + ASK_FOR_MS
+    while (clock.nowMs() < untilMs) {
+      if ((await copyAt(peerId)?.answersInTime()) !== false) return
+      await pause(clock, ASK_AGAIN_MS)
     }
     throw new Error(`${peerId} does not answer`)
   }

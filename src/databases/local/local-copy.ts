@@ -89,6 +89,11 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
     return (await this.engine.currentPosition?.()) ?? null
   }
 
+  async answersInTime(): Promise<boolean> {
+    await this.shown()
+    return true
+  }
+
   async committed(): Promise<string | null> {
     return this.isSource ? await this.shown() : null
   }

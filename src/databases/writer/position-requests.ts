@@ -19,6 +19,7 @@ import {
   encodeCommitQuestion,
   encodePositionRequest,
   NEXT_TRANSACTION,
+  OVERDUE,
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
   POSITION_TYPE,
@@ -94,6 +95,16 @@ export class PositionRequests {
   /** How far the copy at a peer has got; null from older peers. Never rejects. */
   askShown(peerId: string, database: string): Promise<string | null> {
     return this.#position(peerId, { database, about: SHOWN })
+  }
+
+  /** Asks the copy at a peer for `Copy.answersInTime`. Never rejects. */
+  async askInTime(peerId: string, database: string): Promise<boolean> {
+    const { clock } = this.#deps
+    const askedMs = clock.nowMs()
+    const answer = await this.#request(peerId, { database, about: SHOWN })
+    // A request that fails at once, as at an older peer, says nothing against the copy.
+    if (answer === null) return clock.nowMs() - askedMs < REQUEST_TIMEOUT_MS / 2
+    return !Buffer.from(OVERDUE).equals(answer)
   }
 
   /** The commits of a peer's primary that a replica may lack; null if unknown. Never rejects. */

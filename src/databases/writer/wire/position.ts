@@ -4,6 +4,7 @@
  * - `NAME`: how far has the primary written its log?
  * - `NAME committed`: which position covers every commit of the primary, also asynchronous ones?
  * - `NAME shown`: which position covers all that the copy has shown to reads?
+ *   The response is `overdue` while the copy has left this question unanswered for a second.
  * - `NAME next-transaction`: which ID would the primary assign next? It stands in for the LSN.
  * - `NAME SYSTEM/TIMELINE/LSN`: does the copy have this position, or get it within a moment?
  *   The response is `unsent` if it lacks an asynchronous commit that the primary has not sent.
@@ -37,6 +38,7 @@ export const SHOWN = 'shown'
 /** Asks for the ID that a PostgreSQL primary would give its next transaction. */
 export const NEXT_TRANSACTION = 'next-transaction'
 export const NO_POSITION = '-'
+export const OVERDUE = 'overdue'
 export const UNSENT = 'unsent'
 
 export interface PositionRequest {

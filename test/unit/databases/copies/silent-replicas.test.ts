@@ -6,7 +6,7 @@ import { settle, VirtualClock } from '../../../support/clock.ts'
 
 const USUAL = {
   answerMs: 4_000,
-  position: '1/1/0/1' as string | null,
+  isOverdue: false,
   engineKind: 'postgres',
   isPrimary: false,
   ready: true,
@@ -18,10 +18,10 @@ const USUAL = {
 function open(changes: Partial<typeof USUAL> = {}) {
   const clock = new VirtualClock()
   const server = { ...USUAL, ...changes }
-  const shown = () =>
-    pause(clock, server.answerMs, new AbortController().signal).then(() => server.position)
+  const answersInTime = () =>
+    pause(clock, server.answerMs, new AbortController().signal).then(() => !server.isOverdue)
   const replicas = new SilentReplicas({
-    copyAt: () => ({ ...server, shown }) as unknown as Copy,
+    copyAt: () => ({ ...server, answersInTime }) as unknown as Copy,
     isPrimaryUp: () => server.isPrimaryUp,
     clock,
   })
@@ -50,15 +50,23 @@ it('finds each of several stalls within two seconds, and the end of each', async
   }
 })
 
+it('takes no sign of life from a peer that says at once that its replica is overdue', async () => {
+  const { server, replicas, leavesWithin } = open({ answerMs: 1, isOverdue: true })
+  expect(await leavesWithin(1_800)).toBe(true)
+  for (let later = 0; later < 20; later++) expect(await leavesWithin(200)).toBe(true)
+  server.isOverdue = false
+  await leavesWithin(300)
+  expect(replicas.isSilent('b')).toBe(false)
+})
+
 it.each<[string, Partial<typeof USUAL>]>([
   ['runs a long statement', { answerMs: 1 }],
   ['is busy, but answers others', { answersOthers: true }],
   [
     'lets questions time out, but answers others',
-    { answerMs: 1_000, position: null, answersOthers: true },
+    { answerMs: 1_000, isOverdue: true, answersOthers: true },
   ],
   ['is far', { answerMs: 1_500, roundTripMs: 500 }],
-  ['reports no position', { answerMs: 1, position: null }],
   ['is the primary', { isPrimary: true }],
   ['has no primary to take its work', { isPrimaryUp: false }],
 ])('work stays at a server that %s', async (_, changes) => {

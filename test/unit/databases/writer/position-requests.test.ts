@@ -46,3 +46,28 @@ describe('a question about a position', () => {
     expect(ways).toEqual(['message', 'stream'])
   })
 })
+
+it.each([
+  [POSITION, 1, true],
+  ['-', 1, true],
+  ['', 1, true],
+  ['overdue', 1, false],
+  [null, 1, true],
+  [null, 1_000, false],
+])('the response %j after %i ms is a sign of life: %s', async (response, afterMs, isAlive) => {
+  let nowMs = 0
+  const request = (): Promise<Uint8Array> => {
+    nowMs += afterMs
+    return response === null
+      ? Promise.reject(new Error('no response'))
+      : Promise.resolve(Buffer.from(response))
+  }
+  const requests = new PositionRequests({
+    mesh: { connectedPeers: () => ['peer'], request },
+    messages: { request },
+    nameOf: (peerId) => peerId,
+    clock: { nowMs: () => nowMs, wallMs: () => 0, setTimer: () => ({ cancel: () => 0 }) },
+    log: silentLog,
+  })
+  expect(await requests.askInTime('peer', 'shop')).toBe(isAlive)
+})
