@@ -36,7 +36,7 @@ export interface Copy {
   reaches(position: string): Promise<boolean | null>
   /** A position that covers all that it has shown; null without an answer. */
   shown(): Promise<string | null>
-  /** Waits for its answer to a question. Returns false if that is overdue. */
+  /** Asks its server for a sign of life. A peer's copy gives false after a second without one. */
   answersInTime(): Promise<boolean>
   /** The position of its last commit; null unless it answers as the primary. */
   committed(): Promise<string | null>

@@ -237,7 +237,7 @@ export class ReadPositions {
     return this.#ofLocal.ask()
   }
 
-  /** Whether the local copy has left a question unanswered beyond its timeout. */
+  /** Whether the local copy was asked for its position over a second ago, and has not answered. */
   get isOverdueHere(): boolean {
     return this.#ofLocal.isOverdue
   }

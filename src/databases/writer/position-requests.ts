@@ -102,7 +102,7 @@ export class PositionRequests {
     const { clock } = this.#deps
     const askedMs = clock.nowMs()
     const answer = await this.#request(peerId, { database, about: SHOWN })
-    // A request that fails at once, as at an older peer, says nothing against the copy.
+    // A request that fails at once, as at an older peer, is no sign that its server has stalled.
     if (answer === null) return clock.nowMs() - askedMs < REQUEST_TIMEOUT_MS / 2
     return !Buffer.from(OVERDUE).equals(answer)
   }
