@@ -3,12 +3,13 @@ import { DuckDBInstance } from '@duckdb/node-api'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { callControlOnce } from '../../../../src/base/control/control-client.ts'
 import { systemClock } from '../../../../src/base/time/system-clock.ts'
+import { FollowerMachine } from '../../../../src/databases/replication/core/follower-machine.ts'
+import { CopyStore } from '../../../../src/databases/replication/follower/copy-store.ts'
 import { ChangedTables } from '../../../../src/databases/replication/source/changed-tables.ts'
 import { readOrigin } from '../../../../src/databases/replication/source/history-file.ts'
 import type { MeshNode } from '../../../../src/index.ts'
 import { collect } from '../../../support/collect.ts'
 import { ask, CopyMesh, untilLocal } from '../../../support/copies.ts'
-import { until } from '../../../support/processes/nodes.ts'
 import { prepareFile } from '../../engines/duckdb/fixtures.ts'
 
 const mesh = await CopyMesh.create()
@@ -109,14 +110,24 @@ describe('the changed tables across a checkpoint', () => {
 describe('a follower that is behind', () => {
   let source: MeshNode
   let follower: MeshNode
+  const released = Promise.withResolvers<[]>()
 
-  async function answeredBy(sql: string, parameters: string[] = []): Promise<string | undefined> {
+  async function routeOf(sql: string, parameters: string[] = []) {
     const options = { database: 'shop', parameters }
     const result = await follower.query(sql, { ...options, route: 'consistency=strong' })
     const own = await source.query(sql, { ...options, route: 'local-only' })
     expect(await collect(result.rows())).toEqual(await collect(own.rows()))
-    return result.route?.executedBy.name
+    return `${result.route?.executedBy.name}: ${result.route?.reason}`
   }
+
+  /** A read waits only 250 ms for the list of its tables, which a cold engine may exceed. */
+  async function untilRouted(route: RegExp, sql: string, parameters?: string[]): Promise<void> {
+    await vi.waitFor(async () => expect(await routeOf(sql, parameters)).toMatch(route), 30_000)
+  }
+
+  const ANSWERED = /^follower: /
+  const LACKS_COMMITS = /^source: The commits that consistency=strong requires are not known/
+  const pay = () => ask(source, 'shop', 'INSERT INTO payments (amount) SELECT 1 FROM range(10)')
 
   beforeAll(async () => {
     const path = mesh.at('shop.duckdb')
@@ -130,31 +141,35 @@ describe('a follower that is behind', () => {
       'CREATE MACRO plus_paid(x) AS (SELECT count(*) + x FROM payments)',
     ])
     source = await mesh.start('source', { databases: { shop: { path, role: 'primary' } } })
-    follower = await mesh.start('follower', {
-      databases: { shop: { follow: true, bandwidth: '40KB' } },
-    })
+    follower = await mesh.start('follower', { databases: { shop: { follow: true } } })
     const calm = { method: 'drill-start', cpuPercent: 1, memoryPercent: 1, forMs: 600_000 } as const
     for (const name of ['source', 'follower'])
       await callControlOnce({ dataDir: mesh.at(name) }, calm)
     await untilLocal(follower, 'shop', 'FROM flights', '1')
-    await until(
-      'a read at the follower',
-      async () => (await answeredBy('FROM flights')) === 'follower',
-    )
-    // This takes the follower 20 s, and is too little for a checkpoint.
-    await ask(source, 'shop', 'INSERT INTO payments (amount) SELECT random() FROM range(100000)')
+    await untilRouted(ANSWERED, 'FROM flights')
+    // The follower hears of the next state, and fetches it for as long as the tests take.
+    vi.spyOn(CopyStore.prototype, 'advance').mockReturnValue(released.promise)
+    await pay()
+    // After 5 s of that it counts as orphaned, and gets no reads. The tests need the time before,
+    // which a busy machine could use up, so they switch that limit off.
+    await untilRouted(/^source: .* has not followed/, 'FROM flights')
+    vi.spyOn(FollowerMachine.prototype, 'isOrphaned', 'get').mockReturnValue(false)
+  })
+  afterAll(async () => {
+    const stopped = mesh.stop('follower')
+    released.resolve([])
+    await stopped
+    vi.restoreAllMocks()
   })
 
   it('remembers which tables the state changes that it fetches', async () => {
+    await untilRouted(ANSWERED, 'FROM flights')
     const asked = vi.spyOn(ChangedTables.prototype, 'since')
-    onTestFinished(() => asked.mockRestore())
-    await vi.waitFor(async () => {
-      asked.mockClear()
-      expect([await answeredBy('FROM flights'), asked.mock.calls]).toEqual(['follower', []])
-    }, 10_000)
+    await untilRouted(ANSWERED, 'FROM flights')
+    expect(asked).not.toHaveBeenCalled()
     // The other tests also lack commits of which no state is taken yet.
-    for (let commit = 0; commit < 2; commit++)
-      await ask(source, 'shop', 'INSERT INTO payments (amount) SELECT random() FROM range(100000)')
+    await pay()
+    await pay()
   })
 
   it.each<[string, string[]?]>([
@@ -163,7 +178,7 @@ describe('a follower that is behind', () => {
     ['FROM flown, range(2) ORDER BY ALL'],
     ['SELECT n || $1 AS payments FROM flights', ['x']],
   ])('answers %s', async (sql, parameters) => {
-    await expect.poll(() => answeredBy(sql, parameters), { timeout: 10_000 }).toBe('follower')
+    await untilRouted(ANSWERED, sql, parameters)
   })
 
   it.each<[string, string[]?]>([
@@ -175,12 +190,12 @@ describe('a follower that is behind', () => {
     ["FROM unnest([currval('ids')])"],
     ['SELECT max(estimated_size) FROM duckdb_tables()'],
   ])('passes on %s', async (sql, parameters) => {
-    expect(await answeredBy(sql, parameters)).toBe('source')
+    expect(await routeOf(sql, parameters)).toMatch(LACKS_COMMITS)
   })
 
   it('passes on a read as soon as its own table changes', async () => {
     await ask(source, 'shop', 'UPDATE flights SET n = 2')
-    expect(await answeredBy('FROM flown')).toBe('source')
+    expect(await routeOf('FROM flown')).toMatch(LACKS_COMMITS)
   })
 })
 
