@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { connect, type Client, type NodeStatusView } from '../../src/index.ts'
+import { connect, type Client, type NodeStatusView, type QueryResult } from '../../src/index.ts'
 import { collect } from '../support/collect.ts'
 import { freePort } from '../support/processes/free-port.ts'
 import { runRdb, until } from '../support/processes/nodes.ts'
@@ -126,9 +126,13 @@ class UnpackedFolder {
     return JSON.parse(await this.rdb(command, ...args, '--json'))
   }
 
-  async rows(database: string, sql: string): Promise<unknown[]> {
+  async query(database: string, sql: string): Promise<QueryResult> {
     this.#client ??= await connect({ dataDir: this.dataDir })
-    return await collect((await this.#client.query(sql, { database })).rows())
+    return await this.#client.query(sql, { database })
+  }
+
+  async rows(database: string, sql: string): Promise<unknown[]> {
+    return await collect((await this.query(database, sql)).rows())
   }
 
   async close(): Promise<void> {
@@ -729,5 +733,131 @@ describe('the data folder and the archive of 5471482e, whose node was killed', (
 
   it('has every table and column that queries of 5471482e name', async () => {
     await expectTablesOf('5471482e', node)
+  })
+})
+
+describe('the data folder and the archive of 8058bb09, whose node was killed', () => {
+  const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM orders'
+  let node: UnpackedFolder
+  let client: pg.Client
+  let untouched: string
+
+  beforeAll(async () => {
+    node = await UnpackedFolder.unpack('8058bb09', '2027-01-04')
+    untouched = await unpackArchive('8058bb09', node)
+    await replaceInFile(join(node.dataDir, 'start.json'), { ':22800': ':0', ':22802': ':0' })
+    await node.rdb('db:measure:restart')
+    const status = (await node.json('status')) as NodeStatusView
+    client = new pg.Client(`postgres://mesh@${status.postgres}/shop`)
+    await client.connect()
+  })
+  afterAll(async () => {
+    try {
+      await client.end()
+    } finally {
+      await node.close()
+    }
+  })
+
+  it('has the primary shop, with the order that was still in its log', async () => {
+    expect((await client.query(totals)).rows).toEqual([{ n: '62', sum: '2500.50' }])
+  })
+
+  it('accepts the position of that order, and refuses one of the future', async () => {
+    await client.query("SET reedbase.after = '5600312824135269717/1/0/9'")
+    expect((await client.query(totals)).rows).toEqual([{ n: '62', sum: '2500.50' }])
+    await expect(
+      client.query("SET reedbase.after = '5600312824135269717/1/1/0'"),
+    ).rejects.toMatchObject({ code: '22023' })
+  })
+
+  it.each([
+    [`INSERT INTO Käufer (name) VALUES ('east')`, { code: '42P01' }],
+    [`INSERT INTO "Käufer" (name) VALUES ('north')`, { code: '23505' }],
+    [`INSERT INTO "Käufer" VALUES (9, 'east')`, { code: '428C9' }],
+    [`INSERT INTO orders (customer, stage) VALUES (1, 'lost')`, { code: '22P02' }],
+    ['INSERT INTO orders (customer, amount) VALUES (99, 1)', { constraint: 'order_has_customer' }],
+  ])('refuses %s', async (sql, error) => {
+    await expect(client.query(sql)).rejects.toMatchObject(error)
+  })
+
+  it('lists the constraint name_once', async () => {
+    const sql = `SELECT conname FROM pg_constraint
+      WHERE conrelid = '"Käufer"'::regclass AND contype = 'u'`
+    expect((await client.query(sql)).rows).toEqual([{ conname: 'name_once' }])
+  })
+
+  it('deletes the orders of a deleted customer', async () => {
+    await client.query(`INSERT INTO "Käufer" (name) VALUES ('east')`)
+    const added = 'FROM "Käufer" WHERE id > 2'
+    const order = `INSERT INTO orders (customer, amount) SELECT id, 1 ${added}`
+    expect(await client.query(order)).toMatchObject({ rowCount: 1 })
+    await client.query(`DELETE ${added}`)
+    expect((await client.query(totals)).rows).toEqual([{ n: '62', sum: '2500.50' }])
+  })
+
+  it('keeps the columns masse and maße apart, also in the view größen', async () => {
+    await client.query('INSERT INTO teile (id, maße) VALUES (3, 16)')
+    const sql = `SELECT masse, maße, round(achtel, 2) AS achtel
+      FROM teile JOIN größen USING (id) ORDER BY id`
+    expect((await client.query(sql)).rows).toEqual([
+      { masse: null, maße: 30, achtel: '3.75' },
+      { masse: 4, maße: null, achtel: null },
+      { masse: null, maße: 16, achtel: '2.00' },
+    ])
+  })
+
+  it('converts the texts of the table converted, but not its reviews', async () => {
+    const sql = 'SELECT max(released) AS latest, sum(length)::INTEGER AS minutes FROM converted'
+    expect(await node.rows('products', sql)).toEqual([{ latest: '2021-01-05', minutes: 350 }])
+    const reviews = "SELECT reviews FROM converted WHERE name = 'Lamp'"
+    expect(await node.rows('products', reviews)).toEqual([{ reviews: '(340 reviews)' }])
+  })
+
+  it.each([
+    ["SELECT margin FROM converted WHERE name = 'Desk'", { margin: '#DIV/0!' }, 'margin'],
+    ['SELECT max(day) AS day FROM sold', { day: 'Sep 28, 2019' }, 'day'],
+  ])('warns of the text in %s', async (sql, row, column) => {
+    const result = await node.query('products', sql)
+    expect(await collect(result.rows())).toEqual([row])
+    expect(result.warnings).toMatchObject([{ column }])
+  })
+
+  it('runs with the saved pingInterval', async () => {
+    expect(await node.json('db:routing:config', 'shop')).toMatchObject({ pingIntervalMs: 5_000 })
+  })
+
+  it('remembers that ghent-b was removed', async () => {
+    expect(await node.rows('reedbase', 'SELECT name FROM members')).toEqual([{ name: 'ghent-a' }])
+    expect(await node.json('members:force-leave', 'ghent-b')).toMatchObject({ wasGone: true })
+  })
+
+  it('goes on archiving at the new place of the archive', async () => {
+    await expect
+      .poll(() => readFile(join(node.dataDir, 'copies/shop/archive.json'), 'utf8'))
+      .toContain(join(dirname(node.dataDir), 'archive'))
+  })
+
+  it('lists and verifies the seven states of the archive', async () => {
+    const { stdout } = await runRdb(['archive:list', untouched, '--json'])
+    expect(JSON.parse(stdout)).toMatchObject([
+      { database: 'shop', moments: [1, 2, 3, 4, 5, 6, 7].map((state) => ({ state })) },
+    ])
+    expect(await runRdb(['archive:verify', untouched])).toMatchObject({ code: 0 })
+  })
+
+  it.each([
+    ['first', ['--at', '2027-01-04T01:56:39Z'], { n: 100n, sum: '5050.00' }],
+    ['second', ['--at', '2027-01-04T01:57:13Z'], { n: 60n, sum: '1830.00' }],
+    ['newest', [], { n: 61n, sum: '2000.00' }],
+  ])('restores the %s moment of the archive', async (name, moment, expected) => {
+    const file = join(dirname(node.dataDir), `${name}.duckdb`)
+    expect(await runRdb(['archive:restore', untouched, file, ...moment])).toMatchObject({ code: 0 })
+    await node.rdb('db:register', name, file, '--no-save')
+    expect(await node.rows(name, totals)).toEqual([expected])
+  })
+
+  it('has every table and column that queries of 8058bb09 name', async () => {
+    await expectTablesOf('8058bb09', node)
   })
 })

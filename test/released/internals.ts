@@ -255,6 +255,14 @@ export const CODECS = {
     (bytes) => present(position.decodePosition(bytes)),
     (value) => Buffer.from(value),
   ),
+  'commit question': codec(
+    (bytes) => present(position.decodeCommitQuestion(text(bytes))),
+    (question) => Buffer.from(position.encodeCommitQuestion(question)),
+  ),
+  commits: codec(
+    (bytes) => present(position.decodeCommits(bytes)),
+    (commits) => Buffer.from(position.encodeCommits(commits)),
+  ),
   'consensus frame': codec(consensus.decodeConsensusFrame, ({ group, frame }) => {
     if (frame === null) throw new Error('the kind of the frame is unknown')
     return consensus.encodeConsensusFrame(group, frame)

@@ -271,10 +271,25 @@ export const SAMPLES: Samples = {
     },
   ],
   'position request': ['orders'],
-  'position question': ['committed', 'shown', 'next-transaction', `${system}/2/0/16B3748`].map(
-    (about) => ({ database, about }),
-  ),
+  'position question': [
+    'committed',
+    'shown',
+    'next-transaction',
+    `${system}/2/0/16B3748`,
+    `commits:${system}/2/0/16B3748:0/16B3000:750`,
+  ].map((about) => ({ database, about })),
   position: [`${system}/2/0/16B3748`],
+  'commit question': [
+    {
+      wanted: { system, timeline: 2, lsn: 0x1_016b_3748n },
+      replayed: 0x16b_3000n,
+      endedBelow: 750n,
+    },
+  ],
+  commits: [
+    { flushed: 0x1_016b_3748n, isSlowToFlush: true, ids: [750n, 752n] },
+    { flushed: 0x16b_3748n, isSlowToFlush: false, ids: [] },
+  ],
   'consensus frame': everyForm(anyFrame).map((frame) => ({ group: 'ab'.repeat(16), frame })),
   'coordination command': everyForm(anyCommand),
   'coordination state': everyForm(anyState),
@@ -421,11 +436,13 @@ export const SAMPLES: Samples = {
     framed({ type: 'log', database, place }),
     framed({ type: 'state', database, run: plan, sequence: 7 }),
     framed({ type: 'poll', database }),
+    framed({ type: 'reach', database, writer: one.peerId }),
   ],
   'takeover answer': [
     framed({ type: 'held', sequence: 7, place }),
     framed({ type: 'rival', epoch: 2, sequence: 7, capacity: 1, roundTripMs: 0.5 }),
     framed({ type: 'refused', reason: 'another epoch' }),
+    framed({ type: 'sound', hasLease: true }),
   ],
   'writer record': [
     {
@@ -466,10 +483,15 @@ export const SAMPLES: Samples = {
     { ask: 'cancel', processId: 7, key: plan },
     { ask: 'role', database, name: 'reports' },
     { ask: 'code', database },
+    { ask: 'session', database, processId: 7 },
+    { ask: 'end', processId: 7, key: plan },
   ],
   'client answer': [
     { isCancelled: true, role: { nodeRole: 'mesh', isOtherRole: true } },
     { isCancelled: null, role: null, codeVersion: plan },
+    { isCancelled: null, role: null, session: { role: 'reports', key: plan } },
+    { isCancelled: null, role: null, session: { role: null, key: plan } },
+    { isCancelled: null, role: null, session: null },
   ],
   'copy status': [
     {

@@ -11,6 +11,7 @@ export const RELEASED_COMMITS: Readonly<Record<string, string>> = {
   '314d5bda': '314d5bdab1886349dcf16d1d5a9d869009f40dc5',
   '22cec691': '22cec691b72f9577e5bf51bb721158f4481ad4c0',
   '5471482e': '5471482ecbd26acaf1e390c28693a4c3f20769d9',
+  '8058bb09': '8058bb09f9e3b60df2d346225d1c6f6fbac23671',
 }
 export const RELEASED_VERSIONS = Object.keys(RELEASED_COMMITS)
 

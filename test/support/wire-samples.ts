@@ -38,6 +38,7 @@ import {
   encodeSyncRequest,
 } from '../../src/mesh/membership/wire/sync.ts'
 import { MovableStream } from '../../src/base/streams/multiplexer/movable-stream.ts'
+import { NO_POSITION, OVERDUE, UNSENT } from '../../src/databases/writer/wire/position.ts'
 import { lockTimeoutError } from '../../src/engines/engine-errors.ts'
 import {
   COLUMNS_OF_DATA,
@@ -52,6 +53,7 @@ import {
   readColumnMarks,
   SCHEMA_VERSION_QUERY,
 } from '../../src/sql/column-marks.ts'
+import { STILL_ACTIVE } from '../../src/sql/isolation-marks.ts'
 import { NAMES_QUERY } from '../../src/sql/stored-names.ts'
 import { TABLE_DEFINITION_QUERY, VIEW_DEFINITION_QUERY } from '../../src/sql/table-record.ts'
 import { viewDigest, withQuotientsNamed } from '../../src/sql/view-quotients.ts'
@@ -375,7 +377,7 @@ function movableStreamSample(): WireSample {
   }
 }
 
-/** Texts in queries and errors that the receiving node compares with its own. */
+/** Texts in queries, responses and errors that the receiving node compares with its own. */
 function textSamples(): WireSample[] {
   const marks: readonly AssumedColumns[] = [
     {
@@ -400,6 +402,10 @@ function textSamples(): WireSample[] {
     'query for a view definition': VIEW_DEFINITION_QUERY,
     'reason for a missing description': COLUMNS_OF_DATA,
     'kind of a lock timeout': String(lockTimeoutError(250).details['kind']),
+    'statement that keeps a transaction active': STILL_ACTIVE,
+    'response without a position': NO_POSITION,
+    'response for an overdue position': OVERDUE,
+    'response for unsent commits': UNSENT,
   }
   return [
     {
