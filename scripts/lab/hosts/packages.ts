@@ -5,9 +5,11 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { OldVersion } from '../../../test/released/old-version.ts'
+import { RELEASED_VERSIONS } from '../../../test/released/recordings.ts'
 
-export const RELEASE = '5471482e'
-export type Version = 'current' | typeof RELEASE
+export const RELEASE = RELEASED_VERSIONS.at(-1) ?? ''
+/** `current` for this checkout, or the name of a release. */
+export type Version = string
 
 const repository = fileURLToPath(new URL('../../..', import.meta.url))
 const run = promisify(execFile)
