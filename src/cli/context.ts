@@ -91,6 +91,8 @@ export interface CliContext {
   readonly env: Readonly<Record<string, string | undefined>>
   readonly cwd: string
   readonly modules: LazyModules
+  /** Whether the command may change settings of the whole process, such as those of its heap. */
+  readonly ownsProcess: boolean
   wallMs(): number
   nowMs(): number
   /** Passes signals to the handler instead of exiting. Returns a function that undoes this. */
@@ -151,6 +153,7 @@ export function processContext(argv: readonly string[]): CliContext {
       daemon: () => import('./node-process/daemon.ts'),
       node: () => import('../node/start-operated-node.ts'),
     },
+    ownsProcess: true,
     wallMs: () => Date.now(),
     nowMs: () => performance.now(),
     onSignal(handler) {

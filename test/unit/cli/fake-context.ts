@@ -142,6 +142,7 @@ export class FakeProcess {
         this.exits.push(signal)
       },
       replaceProcess: null,
+      ownsProcess: false,
       modules: {
         control: () => Promise.resolve(this.#control()),
         client: () =>

@@ -193,8 +193,10 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
   warnUnlessKept(log)
   logUnusedPackages(log)
   stopWithSupervisor()
-  collectBuffersEarly()
-  boundHeapGrowth()
+  if (context.ownsProcess) {
+    collectBuffersEarly()
+    boundHeapGrowth()
+  }
   const signals = watchSignals(context)
   try {
     const { dataDir } = options
