@@ -13,7 +13,7 @@ import { readFlags, refuse } from '../flags.ts'
 import { BUCKET, startBucket } from '../lab/archive/bucket.ts'
 import { median } from '../lab/figures.ts'
 import { withClient } from '../lab/visitors/site.ts'
-import { withOtherBuild } from './other-build.ts'
+import { otherBuild } from './other-build.ts'
 import { type Bounds, judge, MARGIN, report } from './verdict.ts'
 
 /** Four columns of hashes, which do not compress. */
@@ -153,13 +153,12 @@ try {
     Body: await readFile(fileOf('large')),
   })
   // A restore needs the CPU and a download the disk, so their ratio depends on the machine.
-  const { current, release, download } = await withOtherBuild(flags.against, (checkout) =>
-    interleaved({
-      current: async () => (await restore('large')).seconds,
-      release: async () => (await restore('large', checkout)).seconds,
-      download: downloadSeconds,
-    }),
-  )
+  const checkout = await otherBuild(flags.against)
+  const { current, release, download } = await interleaved({
+    current: async () => (await restore('large')).seconds,
+    release: async () => (await restore('large', checkout)).seconds,
+    download: downloadSeconds,
+  })
   reportRatio('seconds of a restore, to a download', [current, download], {
     ...BOUNDS.restore,
     baseline: release / download,

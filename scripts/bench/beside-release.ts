@@ -8,7 +8,7 @@ import { RELEASED_VERSIONS } from '../../test/released/recordings.ts'
 import type { NodeProcess } from '../../test/support/processes/nodes.ts'
 import { refuse } from '../flags.ts'
 import { CHECKOUT } from '../lab/lab-node.ts'
-import { withOtherBuild } from './other-build.ts'
+import { otherBuild } from './other-build.ts'
 import { compare, type Measure, type Target, type Unit } from './rounds.ts'
 import { MARGIN, report, type Verdict } from './verdict.ts'
 
@@ -46,19 +46,20 @@ export async function runBesideRelease(
   const interrupt = new AbortController()
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupt.abort())
   try {
-    const names = await withOtherBuild(flags.against, async (release) => {
-      await using cleanUp = new AsyncDisposableStack()
-      const rows = await start({ release, current: CHECKOUT }, cleanUp)
-      // A node collects the garbage of its start, and loses its optimized code with it. That would
-      // fall into the first rounds of the build that started last, and slow only those.
-      await sleep(SETTLED_AFTER_MS + 1_000)
-      for (const { name, run } of rows.filter((row) => isChosen(row.name))) {
-        interrupt.signal.throwIfAborted()
-        for (const { text, isLoss } of await run(rounds))
-          report({ text: `${name}: ${text}`, isLoss }, flags)
-      }
-      return rows.map(({ name }) => name)
-    })
+    const release = await otherBuild(flags.against)
+    await using cleanUp = new AsyncDisposableStack()
+    const rows = await start({ release, current: CHECKOUT }, cleanUp)
+    // A node collects the garbage of its start, and loses its optimized code with it. That would
+    // fall into the first rounds of the build that started last, and slow only those.
+    await sleep(SETTLED_AFTER_MS + 1_000)
+    for (const { name, run } of rows.filter((row) => isChosen(row.name))) {
+      interrupt.signal.throwIfAborted()
+      for (const { text, isLoss } of await run(rounds))
+        report({ text: `${name}: ${text}`, isLoss }, flags)
+    }
+    const names = rows.map(({ name }) => name)
+    // `refuse` ends the process at once, so the servers stop first.
+    await cleanUp.disposeAsync()
     if (!names.some(isChosen))
       refuse(`no row has "${flags.only}" in its name:\n${names.join('\n')}`)
   } catch (error) {

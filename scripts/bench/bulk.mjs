@@ -14,7 +14,7 @@ import { toRequest } from '../../dist/client/request.js'
 import { RELEASED_VERSIONS } from '../../test/released/recordings.ts'
 import { readFlags } from '../flags.ts'
 import { connectQueries, importBuilt, startServer, THIS_CHECKOUT } from './hop-build.mjs'
-import { withOtherBuild } from './other-build.ts'
+import { otherBuild } from './other-build.ts'
 
 const usage = `npm run bench -- bulk [options]
   --check        exit with 1 below 0.9 times the other build, in rows a second or in bytes a second beside small queries
@@ -250,19 +250,18 @@ const speedOf = (key, ours, release) =>
 const rowsSpeed = () => speedOf('rowsPerSecond', samples.forwarded, samples.release)
 const bytesSpeed = () => speedOf('megabytesPerSecond', smallSamples.ours, smallSamples.release)
 
-await withOtherBuild(flags.against, async (other) => {
-  builds.ours = await openBuild(THIS_CHECKOUT)
-  builds.release = await openBuild(other)
-  let round = -1
-  while (round < rounds) await measureRound(round++)
-  // After a seeming loss more rounds follow, and all of them count.
-  if (rowsSpeed() < SPEED_MIN || bytesSpeed() < SPEED_MIN) rounds = 3 * rounds - 2
-  while (round < rounds) await measureRound(round++)
-  for (const { close, server } of Object.values(builds)) {
-    await close()
-    await server.stop()
-  }
-})
+const other = await otherBuild(flags.against)
+builds.ours = await openBuild(THIS_CHECKOUT)
+builds.release = await openBuild(other)
+let round = -1
+while (round < rounds) await measureRound(round++)
+// After a seeming loss more rounds follow, and all of them count.
+if (rowsSpeed() < SPEED_MIN || bytesSpeed() < SPEED_MIN) rounds = 3 * rounds - 2
+while (round < rounds) await measureRound(round++)
+for (const { close, server } of Object.values(builds)) {
+  await close()
+  await server.stop()
+}
 bareSmall.destroy()
 bareHeavy.destroy()
 await othersServer.stop()

@@ -14,7 +14,7 @@ import { RELEASED_VERSIONS } from '../../test/released/recordings.ts'
 import { readFlags } from '../flags.ts'
 import { connectQueries, startServer, THIS_CHECKOUT } from './hop-build.mjs'
 import { freePort, grpcAnswer, moleculerOptions, rawFrames } from './hop-parts.mjs'
-import { withOtherBuild } from './other-build.ts'
+import { otherBuild } from './other-build.ts'
 
 const usage = `npm run bench -- hop [options]
   --check          exit with 1 below 0.9 times the requests a second of the other build
@@ -283,7 +283,7 @@ async function measureAll(other) {
       }
   for (const name of names) await open[name].close()
 }
-await (names.includes('release') ? withOtherBuild(flags.against, measureAll) : measureAll())
+await measureAll(names.includes('release') ? await otherBuild(flags.against) : undefined)
 await othersServer.stop()
 
 const results = Object.fromEntries(

@@ -8,7 +8,7 @@ import { copyFile, mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { row, workbook } from '../../test/support/workbook.ts'
-import { withOtherBuild } from '../bench/other-build.ts'
+import { otherBuild } from '../bench/other-build.ts'
 import { readFlags } from '../flags.ts'
 import { inCheckout } from '../menu.ts'
 import { type Question, TABLES } from './text-order-tables.ts'
@@ -56,7 +56,7 @@ export async function runLab(args: readonly string[]): Promise<number> {
     for (const [sql, { values, warns }] of Object.entries(today))
       if (!warns && !isRight(sql, values)) process.stdout.write(`  absent warning: ${sql}\n`)
     for (const release of against) {
-      const before = await withOtherBuild(release, (checkout) => Promise.resolve(ask(checkout)))
+      const before = ask(await otherBuild(release))
       summarize(release, before)
       for (const [sql, old] of Object.entries(before)) {
         const now = today[sql]

@@ -13,13 +13,17 @@ import { hasCommit, OldVersion } from './old-version.ts'
 import { recordedFlags, RELEASED_COMMITS } from './recordings.ts'
 
 const buildTimeoutMs = 900_000
+/** The oldest and the newest release, or all of them with `EVERY_RELEASE=1`. */
+const releases = Object.entries(RELEASED_COMMITS).filter(
+  (_, at, all) => at === 0 || at === all.length - 1 || process.env['EVERY_RELEASE'] === '1',
+)
 
 function outputOf({ code, stdout, stderr }: CommandResult): string {
   expect(code, stderr).toBe(0)
   return stdout
 }
 
-describe.each(Object.entries(RELEASED_COMMITS))('%s and today', (version, commit) => {
+describe.each(releases)('%s and today', (version, commit) => {
   const isHere = hasCommit(commit)
   if (!isHere)
     process.stderr.write(
@@ -33,7 +37,7 @@ describe.each(Object.entries(RELEASED_COMMITS))('%s and today', (version, commit
     let newNode: NodeProcess
 
     beforeAll(async () => {
-      old = await OldVersion.build(version, commit)
+      old = await OldVersion.build(version)
       mesh = await TestMesh.create()
       const databaseArgs = async (name: string): Promise<string[]> => {
         const path = join(mesh.folder, name)
@@ -52,7 +56,6 @@ describe.each(Object.entries(RELEASED_COMMITS))('%s and today', (version, commit
     }, buildTimeoutMs)
     afterAll(async () => {
       await (mesh as TestMesh | undefined)?.stop()
-      await (old as OldVersion | undefined)?.remove()
     })
 
     const csv = ['--format', 'csv']

@@ -1,15 +1,18 @@
 /** Builds a released version out of the git history, and starts its nodes beside those of today. */
 import { execFile, execFileSync, spawn } from 'node:child_process'
-import { copyFile, mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { existsSync } from 'node:fs'
+import { copyFile, mkdir, mkdtemp, open, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { type CommandResult, NodeProcess, type TestMesh } from '../support/processes/nodes.ts'
-import { recordedSettings } from './recordings.ts'
+import { recordedSettings, RELEASED_COMMITS } from './recordings.ts'
 
 const repository = fileURLToPath(new URL('../..', import.meta.url))
 const run = promisify(execFile)
+/** A release never changes, so all checkouts of a user share its build. */
+const BUILDS = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'reedbase-releases')
 
 /** False in a shallow clone. */
 export function hasCommit(commit: string): boolean {
@@ -33,16 +36,12 @@ export class OldVersion {
     this.#env = env
   }
 
-  static async build(version: string, commit: string): Promise<OldVersion> {
-    const folder = await mkdtemp(join(tmpdir(), 'reedbase-old-version-'))
-    const archive = join(folder, 'source.tar')
-    await run('git', ['archive', '--output', archive, commit], { cwd: repository })
-    await run('tar', ['-xf', archive, '-C', folder])
-    // With its own libraries, above all its own DuckDB.
-    const flags = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
-    await run('npm', ['ci', ...flags], { cwd: folder })
-    await skipTypes(join(folder, 'tsconfig.build.json'))
-    await run('npm', ['run', 'build'], { cwd: folder })
+  /** Builds the version, unless an earlier run has done so. */
+  static async build(version: string): Promise<OldVersion> {
+    const commit = RELEASED_COMMITS[version]
+    if (commit === undefined) throw new Error(`${version} is no release`)
+    const folder = join(BUILDS, commit)
+    if (!existsSync(folder)) await buildInto(folder, commit)
     return new OldVersion(folder, await environmentOf(version))
   }
 
@@ -102,12 +101,29 @@ export class OldVersion {
     return node
   }
 
-  async remove(): Promise<void> {
-    await rm(this.#folder, { recursive: true, force: true })
-  }
-
   get #rdbPath(): string {
     return join(this.#folder, 'bin/rdb.js')
+  }
+}
+
+/** The folder appears only with a whole build, so that runs can be interrupted, or overlap. */
+async function buildInto(folder: string, commit: string): Promise<void> {
+  process.stderr.write(`building the release ${commit.slice(0, 8)} in ${folder}\n`)
+  await mkdir(BUILDS, { recursive: true })
+  const cwd = await mkdtemp(`${folder}-`)
+  try {
+    const archive = join(cwd, 'source.tar')
+    await run('git', ['archive', '--output', archive, commit], { cwd: repository })
+    await run('tar', ['-xf', archive], { cwd })
+    await rm(archive)
+    // With its own libraries, above all its own DuckDB.
+    const flags = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
+    await run('npm', ['ci', ...flags], { cwd })
+    await skipTypes(join(cwd, 'tsconfig.build.json'))
+    await run('npm', ['run', 'build'], { cwd })
+    if (!existsSync(folder)) await rename(cwd, folder)
+  } finally {
+    await rm(cwd, { recursive: true, force: true })
   }
 }
 

@@ -3,7 +3,7 @@ import { readFlags, refuse } from '../../flags.ts'
 import { median } from '../../lab/figures.ts'
 import { CHECKOUT } from '../../lab/lab-node.ts'
 import { FLAGS } from '../beside-release.ts'
-import { withOtherBuild } from '../other-build.ts'
+import { otherBuild } from '../other-build.ts'
 import { judge, report, showFigure, type Verdict } from '../verdict.ts'
 import { elections, failures, thirtyHosts, tenHosts } from './labs.ts'
 import { decision, forwarding, measurements, messages } from './nodes.ts'
@@ -66,15 +66,15 @@ async function measure(part: Part): Promise<Verdict[]> {
   const current = [await part({ checkout: CHECKOUT, hasPeers: flags['no-peers'] !== true })]
   const release: Rounds = []
   const hasLoss = (): boolean => judgeAll(current, release).some(({ isLoss }) => isLoss)
-  if (flags.check && hasLoss())
-    await withOtherBuild(flags.against, async (checkout) => {
+  if (flags.check && hasLoss()) {
+    const checkout = await otherBuild(flags.against)
+    release.push(await part({ checkout, hasPeers: false }))
+    const rounds = hasLoss() ? ROUNDS_AFTER_LOSS : 1
+    while (release.length < rounds) {
+      current.push(await part({ checkout: CHECKOUT, hasPeers: false }))
       release.push(await part({ checkout, hasPeers: false }))
-      if (!hasLoss()) return
-      while (release.length < ROUNDS_AFTER_LOSS) {
-        current.push(await part({ checkout: CHECKOUT, hasPeers: false }))
-        release.push(await part({ checkout, hasPeers: false }))
-      }
-    })
+    }
+  }
   return judgeAll(current, release)
 }
 

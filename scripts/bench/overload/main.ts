@@ -4,7 +4,7 @@ import { postgresBin } from '../../../test/support/processes/postgres.ts'
 import { positive, readFlags, refuse } from '../../flags.ts'
 import { CHECKOUT } from '../../lab/lab-node.ts'
 import { FLAGS } from '../beside-release.ts'
-import { withOtherBuild } from '../other-build.ts'
+import { otherBuild } from '../other-build.ts'
 import { report } from '../verdict.ts'
 import { undoAll } from './cleanup.ts'
 import { drawPeaks, FULL_LOOP, measurePeaks, type Peak } from './closed-loop.ts'
@@ -131,5 +131,5 @@ for (const signal of ['SIGINT', 'SIGTERM'])
 
 const lack = await findLack()
 if (lack !== null) refuse(lack)
-const peaks = await (flags.check ? withOtherBuild(flags.against, runLoops) : runLoops(null))
+const peaks = await runLoops(flags.check ? await otherBuild(flags.against) : null)
 for (const verdict of judgePeaks(peaks)) report(verdict, flags)

@@ -20,14 +20,10 @@ export async function installed(version: Version, folder: string): Promise<strin
   if (existsSync(join(prefix, 'bin/rdb'))) return prefix
   process.stderr.write(`installing the package: ${version}\n`)
   mkdirSync(prefix, { recursive: true })
-  const old = version === 'current' ? null : await OldVersion.build(version, version)
-  try {
-    const pack = ['pack', '--ignore-scripts', '--silent', '--pack-destination', prefix]
-    const { stdout } = await run('npm', pack, { cwd: old?.folder ?? repository })
-    const archive = join(prefix, stdout.trim().split('\n').at(-1) ?? '')
-    await run('npm', ['install', '-g', '--prefer-offline', '--prefix', prefix, archive])
-  } finally {
-    await old?.remove()
-  }
+  const cwd = version === 'current' ? repository : (await OldVersion.build(version)).folder
+  const pack = ['pack', '--ignore-scripts', '--silent', '--pack-destination', prefix]
+  const { stdout } = await run('npm', pack, { cwd })
+  const archive = join(prefix, stdout.trim().split('\n').at(-1) ?? '')
+  await run('npm', ['install', '-g', '--prefer-offline', '--prefix', prefix, archive])
   return prefix
 }

@@ -3,7 +3,7 @@ import { positive, readFlags } from '../../../flags.ts'
 import { CHECKOUT } from '../../../lab/lab-node.ts'
 import { medianOf, quantileOf } from '../../../sim/statistics.ts'
 import { FLAGS } from '../../beside-release.ts'
-import { withOtherBuild } from '../../other-build.ts'
+import { otherBuild } from '../../other-build.ts'
 import { judge, report, showFigure } from '../../verdict.ts'
 import { layoutOf } from './layout.ts'
 import { PLAIN_POLICIES } from './plain-policies.ts'
@@ -37,7 +37,7 @@ const { values: flags } = readFlags(usage, {
 const count = positive('layouts', flags.layouts)
 const policies = Object.entries({
   'this checkout': await routerOf(CHECKOUT),
-  'the release': await withOtherBuild(flags.against, routerOf),
+  'the release': await routerOf(await otherBuild(flags.against)),
   ...PLAIN_POLICIES,
 })
 
