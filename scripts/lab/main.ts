@@ -15,6 +15,7 @@ const fuzz = command(
   ...['vitest', 'run', '--testTimeout', '300000', 'test/unit/fuzz'],
 )
 const mutate = command(
+  'EVERY_TEST=1',
   ...['npx', '--yes', '--package', '@stryker-mutator/core@10.1.1', 'stryker', 'run'],
   inCheckout('scripts/lab/mutation/stryker.config.mjs'),
 )

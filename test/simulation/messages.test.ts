@@ -9,8 +9,9 @@ import type { MeshError } from '../../src/base/errors.ts'
 import { settle, turn, VirtualClock } from '../support/clock.ts'
 import { MemoryNetwork } from '../support/memory-network.ts'
 import { type MessageNode, receiver, startMessageNode } from '../support/message-node.ts'
+import { runsOf } from '../support/sweeps.ts'
 
-const SEEDS = 25
+const SEEDS = runsOf(25)
 const STEPS = 120
 
 interface Note {

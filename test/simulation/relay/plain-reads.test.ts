@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { PlainRead } from '../../../src/postgres-relay/plain-read.ts'
 import { FAULTS, runSessions } from './run-sessions.ts'
+import { runsOf } from '../../support/sweeps.ts'
 
 const READ = 'SELECT * FROM t'
 const READS = [[READ], [`? ${READ}`], [`a? ${READ}`], [`${READ} &`], [`? ${READ} &`]]
@@ -50,7 +51,7 @@ it('a plain read does what the general way would, also with a fault at any momen
   const held = vi.spyOn(PlainRead.prototype, 'hold')
   const sent = vi.spyOn(PlainRead.prototype, 'send')
   onTestFinished(() => void vi.restoreAllMocks())
-  const numRuns = Number(process.env['RUNS'] ?? 200)
+  const numRuns = Number(process.env['RUNS'] ?? runsOf(200))
   await fc.assert(
     fc.asyncProperty(runs, async ({ fault, ...rest }) => {
       // After a fault, two sessions may find their new connections in either order.

@@ -5,6 +5,7 @@
 import { describe, expect, it } from 'vitest'
 import { LEVELS, NEIGHBOUR, PROGRAMS, READ } from './programs.ts'
 import { FAULTS, runSessions, type Run } from './run-sessions.ts'
+import { sampleOf } from '../../support/sweeps.ts'
 
 const SEEDS = Number(process.env['SEEDS'] ?? 1)
 
@@ -20,8 +21,10 @@ async function tryEachFault(programs: string[][], firstSeed: number) {
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const messages = await expectRight({ programs, seed })
     expect(messages).toBeGreaterThan(programs.flat().length)
-    for (let after = 1; after <= messages; after++)
-      for (const kind of FAULTS) await expectRight({ programs, seed, fault: { kind, after } })
+    const faults = Array.from({ length: messages }, (_, at) =>
+      FAULTS.map((kind) => ({ kind, after: at + 1 })),
+    )
+    for (const fault of sampleOf(faults.flat(), seed)) await expectRight({ programs, seed, fault })
   }
 }
 

@@ -3,8 +3,9 @@
  * that a failure has printed.
  */
 import { createRandom, type Random, randomInteger } from '../../../src/base/core/random.ts'
+import { runsOf } from '../../support/sweeps.ts'
 
-export const fuzzRuns = Number(process.env.FUZZ_RUNS ?? 3000)
+export const fuzzRuns = Number(process.env.FUZZ_RUNS ?? runsOf(3000))
 export const firstSeed = Number(process.env.FUZZ_SEED ?? 1)
 
 export function randomBytes(random: Random, length: number): Uint8Array {

@@ -9,6 +9,7 @@ import type { EngineBatch } from '../../../src/query-protocol/results/encoded-re
 import { Compression } from '../../../src/query-protocol/compression.ts'
 import { VirtualClock } from '../../support/clock.ts'
 import { createPlane, readAll, request, respond } from '../../support/query-plane.ts'
+import { runsOf } from '../../support/sweeps.ts'
 
 const SEED = 20_261_121
 const anyBatch = fc.record({
@@ -70,8 +71,8 @@ describe('a compressed result', () => {
           await plane.client.close()
         },
       ),
-      { seed: SEED, numRuns: 60 },
+      { seed: SEED, numRuns: runsOf(60) },
     )
-    expect(Math.min(compressed, plain)).toBeGreaterThan(20)
+    expect(Math.min(compressed, plain)).toBeGreaterThan(runsOf(20))
   })
 })

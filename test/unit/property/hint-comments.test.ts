@@ -5,6 +5,7 @@ import fc from 'fast-check'
 import { loadModule, scanSync, type ScanToken } from 'libpg-query'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { findHintComments, type HintComments } from '../../../src/sql/hint-comments.ts'
+import { runsOf } from '../../support/sweeps.ts'
 
 beforeAll(() => loadModule())
 
@@ -111,9 +112,9 @@ describe('hint comments', () => {
         scanned++
         expect(findHintComments(sql)).toMatchObject(expected(sql, tokens))
       }),
-      { seed: 21, numRuns: 20_000 },
+      { seed: 21, numRuns: runsOf(20_000) },
     )
-    expect(scanned).toBeGreaterThan(5_000)
+    expect(scanned).toBeGreaterThan(runsOf(5_000))
   })
 
   it('are never within a literal, and found wherever else they stand', () => {
@@ -146,7 +147,7 @@ describe('hint comments', () => {
           })
         },
       ),
-      { seed: 22, numRuns: 3_000 },
+      { seed: 22, numRuns: runsOf(3_000) },
     )
   })
 })

@@ -18,6 +18,7 @@ import type {
 } from '../../../src/mesh/membership/core/types.ts'
 import { createRandom } from '../../../src/base/core/random.ts'
 import { packetBytes } from '../../simulation/traffic.ts'
+import { runsOf } from '../../support/sweeps.ts'
 
 const SEED = 20_260_101
 const peers = ['self', 'a', 'b', 'c', 'd']
@@ -254,7 +255,7 @@ describe('membership laws', () => {
           }
         },
       ),
-      { seed: SEED, numRuns: 400 },
+      { seed: SEED, numRuns: runsOf(400) },
     )
   })
 
@@ -274,7 +275,7 @@ describe('membership laws', () => {
         expect(twice.members()).toEqual(once.members())
         expect(twice.self).toEqual(once.self)
       }),
-      { seed: SEED, numRuns: 300 },
+      { seed: SEED, numRuns: runsOf(300) },
     )
   })
 
@@ -303,7 +304,7 @@ describe('membership laws', () => {
           .map(({ update }) => update)
         expect(merged(shuffled)).toEqual(merged(updates))
       }),
-      { seed: SEED, numRuns: 300 },
+      { seed: SEED, numRuns: runsOf(300) },
     )
   })
 
@@ -332,7 +333,7 @@ describe('membership laws', () => {
           if (rises && (kind === 'record' || kind === 'left')) expect(isAccepted).toBe(true)
         },
       ),
-      { seed: SEED, numRuns: 1000 },
+      { seed: SEED, numRuns: runsOf(1000) },
     )
   })
 })

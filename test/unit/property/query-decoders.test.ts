@@ -9,6 +9,7 @@ import { Frame } from '../../../src/query-protocol/wire/generated/query.ts'
 import { ProtobufWriter } from '../../../src/base/protobuf/writer.ts'
 import { decodeFrequentFrame } from '../../../src/query-protocol/wire/decoders.ts'
 import { fuzz, mutate } from '../fuzz/mutate.ts'
+import { runsOf } from '../../support/sweeps.ts'
 
 const text = fc.string({ unit: 'grapheme', maxLength: 200 })
 const scalars: Record<string, fc.Arbitrary<unknown>> = {
@@ -74,7 +75,7 @@ describe('frames that every query has', () => {
         expect(plain(decoded)).toEqual(plain(Frame.decode(bytes)))
         expect(decoded).not.toBeNull()
       }),
-      { seed: 1, numRuns: 600 },
+      { seed: 1, numRuns: runsOf(600) },
     )
   })
 
@@ -112,7 +113,7 @@ describe('frames that every query has', () => {
         }
       },
     )
-    expect(Math.min(refused, accepted)).toBeGreaterThan(100)
+    expect(Math.min(refused, accepted)).toBeGreaterThan(runsOf(100))
   })
 
   it.each([

@@ -19,6 +19,7 @@ import {
 import { decodeValue, encodeValue } from '../../../src/query-protocol/wire/values.ts'
 import { fuzz, mutate } from '../fuzz/mutate.ts'
 import { request } from '../../support/query-plane.ts'
+import { runsOf } from '../../support/sweeps.ts'
 
 const digits = fc.oneof(
   fc.bigInt({ min: -(10n ** 39n), max: 10n ** 39n - 1n }).map(String),
@@ -96,9 +97,9 @@ describe('what decodes can be encoded again', () => {
           ),
         ).toEqual(decoded)
       }),
-      { seed: 1, numRuns: 3000 },
+      { seed: 1, numRuns: runsOf(3000) },
     )
-    expect(decodedRequests).toBeGreaterThan(300)
+    expect(decodedRequests).toBeGreaterThan(runsOf(300))
   })
 
   it('lists and structs that were mutilated', () => {
@@ -117,7 +118,7 @@ describe('what decodes can be encoded again', () => {
         expectEncodes(value)
       },
     )
-    expect(accepted).toBeGreaterThan(100)
+    expect(accepted).toBeGreaterThan(runsOf(100))
   })
 
   it('integers beyond 128 bits and texts that are no UTF-8 do not decode', () => {

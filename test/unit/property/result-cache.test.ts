@@ -5,6 +5,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ResultCache, type Recording } from '../../../src/queries/cache/core/result-cache.ts'
+import { runsOf } from '../../support/sweeps.ts'
 
 const SEED = 20_260_103
 const databases = ['x', 'y'] as const
@@ -106,8 +107,8 @@ describe('the result cache', () => {
           }
         },
       ),
-      { seed: SEED, numRuns: 400 },
+      { seed: SEED, numRuns: runsOf(400) },
     )
-    expect(hits).toBeGreaterThan(100)
+    expect(hits).toBeGreaterThan(runsOf(100))
   })
 })

@@ -18,6 +18,7 @@ import type {
 } from '../../../src/queries/routing/core/types.ts'
 import { createRandom } from '../../../src/base/core/random.ts'
 import { peerView } from '../../support/contracts/strategy.ts'
+import { runsOf } from '../../support/sweeps.ts'
 
 const role = fc.constantFrom<PeerView['role']>('primary', 'replica', null)
 const latencyMs = fc.oneof(
@@ -235,7 +236,7 @@ describe('every decision, by whatever strategy', () => {
           best === 3 ? 'all-ejected' : best === 4 ? 'all-overloaded' : null,
         )
       }),
-      { numRuns: 4000 },
+      { seed: 1, numRuns: runsOf(4000) },
     )
   })
 
@@ -259,7 +260,7 @@ describe('every decision, by whatever strategy', () => {
             ),
           ).toBe(true)
       }),
-      { numRuns: 2000 },
+      { seed: 1, numRuns: runsOf(2000) },
     )
   })
 
@@ -279,7 +280,7 @@ describe('every decision, by whatever strategy', () => {
             entry.peers.filter((candidate) => suits(entry, candidate) && isReachable(candidate)),
           ).toEqual([])
       }),
-      { numRuns: 2000 },
+      { seed: 1, numRuns: runsOf(2000) },
     )
   })
 
@@ -308,7 +309,7 @@ describe('every decision, by whatever strategy', () => {
           else expect(score).toBeNull()
         })
       }),
-      { numRuns: 2000 },
+      { seed: 1, numRuns: runsOf(2000) },
     )
   })
 })
@@ -340,7 +341,7 @@ describe('smooth weighted round robin', () => {
           }
         },
       ),
-      { numRuns: 200 },
+      { seed: 1, numRuns: runsOf(200) },
     )
   })
 })
@@ -398,7 +399,7 @@ describe('the chosen peer', () => {
         const chosen = candidates.find(({ peerId }) => peerId === decision.chain[0])
         expect(effective(chosen?.latencyMs)).toBeLessThanOrEqual(Math.max(best * 1.2, best + 1))
       }),
-      { numRuns: 2000 },
+      { seed: 1, numRuns: runsOf(2000) },
     )
   })
 

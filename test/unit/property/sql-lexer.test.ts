@@ -8,6 +8,7 @@ import { type Dialect, SqlLexer, type TokenKind } from '../../../src/sql/lexer.t
 import { calledNames, outlineSql } from '../../../src/sql/outline.ts'
 import { stringValue } from '../../../src/sql/quoting.ts'
 import { fromFirstToken, splitAtSemicolons } from '../../../src/sql/statements.ts'
+import { runsOf } from '../../support/sweeps.ts'
 
 interface Token {
   readonly kind: TokenKind
@@ -97,9 +98,9 @@ describe('the lexer and PostgreSQL', () => {
         for (const [index, { kind }] of ours.entries())
           expect(KINDS[theirs[index]?.tokenName ?? ''] ?? [kind]).toContain(kind)
       }),
-      { seed: 41, numRuns: 10_000 },
+      { seed: 41, numRuns: runsOf(10_000) },
     )
-    expect(scanned).toBeGreaterThan(2_000)
+    expect(scanned).toBeGreaterThan(runsOf(2_000))
   })
 })
 
@@ -178,7 +179,7 @@ describe('the lexer and DuckDB', () => {
     .map((items) => `SELECT 1${items.flat().join('')}`)
 
   it('find the same statements and calls, which the outline keeps', async () => {
-    const texts = fc.sample(query, { seed: 42, numRuns: 8_000 })
+    const texts = fc.sample(query, { seed: 42, numRuns: runsOf(8_000) })
     const parsed = await parse(texts)
     const outlines = await parse(texts.map((sql) => outlineSql(sql).text))
     for (const [index, sql] of texts.entries()) {
@@ -206,13 +207,13 @@ describe('the lexer and DuckDB', () => {
         isCalledInOutline: theirs.calls.length > 0,
       })
     }
-    expect(parsed.filter((found) => found !== null).length).toBeGreaterThan(1_500)
+    expect(parsed.filter((found) => found !== null).length).toBeGreaterThan(runsOf(1_500))
   })
 
   it('read the same values from strings', async () => {
     const list = fc.array(fc.tuple(gap, string, gap), { minLength: 1, maxLength: 2 })
     const texts = fc
-      .sample(list, { seed: 43, numRuns: 8_000 })
+      .sample(list, { seed: 43, numRuns: runsOf(8_000) })
       .map((items) => `SELECT ${items.map((parts) => parts.join('')).join()}`)
     const parsed = await parse(texts)
     for (const [index, sql] of texts.entries()) {
@@ -229,7 +230,7 @@ describe('the lexer and DuckDB', () => {
         JSON.stringify(sql),
       ).toEqual(theirs.strings)
     }
-    expect(parsed.filter((found) => found !== null).length).toBeGreaterThan(2_000)
+    expect(parsed.filter((found) => found !== null).length).toBeGreaterThan(runsOf(2_000))
   })
 })
 
@@ -248,7 +249,7 @@ describe('the lexer', () => {
           }
           expect((rest + sql.slice(at)).trim()).toBe('')
         }),
-        { seed: 44, numRuns: 3_000 },
+        { seed: 44, numRuns: runsOf(3_000) },
       )
     },
   )

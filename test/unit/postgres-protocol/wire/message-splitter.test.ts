@@ -9,8 +9,9 @@ import {
   ClientMessages,
   ProtocolViolation,
 } from '../../../../src/postgres-protocol/wire/client-messages.ts'
+import { runsOf } from '../../../support/sweeps.ts'
 
-const RUNS = { seed: 1, numRuns: 300 }
+const RUNS = { seed: 1, numRuns: runsOf(300) }
 
 function head(type: string, length: number): Buffer {
   const bytes = Buffer.alloc(MESSAGE_HEAD_BYTES, type)

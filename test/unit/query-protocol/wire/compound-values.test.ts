@@ -20,6 +20,7 @@ import {
 } from '../../../../src/query-protocol/wire/messages.ts'
 import type { Value } from '../../../../src/query-protocol/wire/generated/query.ts'
 import { request } from '../../../support/query-plane.ts'
+import { runsOf } from '../../../support/sweeps.ts'
 
 const integer = fc.bigInt({ min: -(1n << 127n), max: (1n << 128n) - 1n })
 const name = fc.oneof(
@@ -86,7 +87,7 @@ describe('lists, structs and typed values', () => {
       fc.property(value, (sent) => {
         same(decodeCompound(encodeCompound(sent)), sent)
       }),
-      { seed: 4, numRuns: 1000 },
+      { seed: 4, numRuns: runsOf(1000) },
     )
   })
 
@@ -99,7 +100,7 @@ describe('lists, structs and typed values', () => {
           parameters,
         )
       }),
-      { seed: 5, numRuns: 200 },
+      { seed: 5, numRuns: runsOf(200) },
     )
   })
 
@@ -117,7 +118,7 @@ describe('lists, structs and typed values', () => {
         const decoded = decodeCompound(garbled)
         if (decoded !== undefined) same(decodeCompound(encodeCompound(decoded)), decoded)
       }),
-      { seed: 6, numRuns: 3000 },
+      { seed: 6, numRuns: runsOf(3000) },
     )
   })
 

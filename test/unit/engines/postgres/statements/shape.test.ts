@@ -5,6 +5,7 @@ import { readFacts } from '../../../../../src/engines/postgres/statements/statem
 import { readKinds } from '../../../../../src/engines/postgres/statements/statement-kinds.ts'
 import { MOMENT, shapeOf } from '../../../../../src/sql/postgres-shape.ts'
 import { readMarks } from '../../../../../src/postgres-relay/state/statement-text.ts'
+import { runsOf } from '../../../../support/sweeps.ts'
 
 /** `?` stands for a value, and `~` for a gap. */
 const TEMPLATES = [
@@ -55,13 +56,13 @@ async function analyse(sql: string) {
 it('leaves all that the full analysis finds', async () => {
   const texts = fc.array(statement, { minLength: 1, maxLength: 2 }).map((all) => all.join(';'))
   let shared = 0
-  for (const sql of fc.sample(texts, { seed: 1, numRuns: 3_000 })) {
+  for (const sql of fc.sample(texts, { seed: 1, numRuns: runsOf(3_000) })) {
     const [full] = await Promise.allSettled([analyse(sql)])
     if (full.status === 'rejected' || shapeOf(sql).text === sql) continue
     expect(await analyse(shapeOf(sql).text), sql).toEqual(full.value)
     shared++
   }
-  expect(shared).toBeGreaterThan(500)
+  expect(shared).toBeGreaterThan(runsOf(500))
 })
 
 it('is the same for other literals and trace comments', () => {

@@ -4,6 +4,7 @@ import type { CatalogQuery } from '../../../../../src/engines/postgres/statement
 import { StatementParser } from '../../../../../src/engines/postgres/statements/statement-parser.ts'
 import { Savepoints } from '../../../../../src/engines/postgres/statements/statement-traits.ts'
 import { traceOf } from '../../../../../src/engines/postgres/statements/statement-policy.ts'
+import { runsOf } from '../../../../support/sweeps.ts'
 
 const asked: string[][] = []
 const catalog: CatalogQuery = (_, [names]) => {
@@ -165,9 +166,9 @@ describe('statements for PostgreSQL', () => {
     const parser = new StatementParser()
     open.push(parser)
     const deep = `SELECT 1${'+1'.repeat(12_000)}`
-    for (let round = 0; round < 30; round++)
+    for (let round = 0; round < runsOf(30); round++)
       await expect(parser.parse(deep)).rejects.toMatchObject({ code: 'ERR_QUERY_TOO_LARGE' })
-    expect(parser.replaced).toBe(30)
+    expect(parser.replaced).toBe(runsOf(30))
     await expect(parser.parse('SELECT 1')).resolves.toMatchObject({ kind: 'SelectStmt' })
     await expect(
       parser.parse(`SELECT ${Array.from({ length: 70_000 }, (_, n) => `c${n}`).join()}`),

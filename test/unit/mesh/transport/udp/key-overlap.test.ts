@@ -11,6 +11,7 @@ import {
 import { type Opened, Sealing } from '../../../../../src/mesh/transport/udp/sealing.ts'
 import { createRandom, type Random } from '../../../../../src/base/core/random.ts'
 import type { DatagramPeer } from '../../../../../src/mesh/transport/datagrams.ts'
+import { runsOf, sampleOf } from '../../../../support/sweeps.ts'
 
 const hello = Buffer.from('hello')
 /** The first `keysMax` may be held by both, the others by the second only. */
@@ -94,7 +95,7 @@ function describeOverlap(ofOne: readonly Uint8Array[], ofTwo: readonly Uint8Arra
 const overlaps = [1, 2, 3, 4].flatMap((size) =>
   [...overlapsWith(size)].map((ofTwo) => describeOverlap(keys.slice(0, size), ofTwo)),
 )
-const withCommon = overlaps.filter(({ common }) => common)
+const withCommon = sampleOf(overlaps.filter(({ common }) => common))
 
 describe('the overlaps tried', () => {
   it('are all there are', () => {
@@ -229,7 +230,7 @@ describe('a keyring that changes', () => {
   ]
 
   it('loses no payload at any step of a rotation, whoever takes it first and whether or not the two speak meanwhile', () => {
-    for (let seed = 1; seed <= 300; seed++) {
+    for (let seed = 1; seed <= runsOf(300); seed++) {
       const random = createRandom(seed)
       const [one, two] = createAcquainted()
       const at = { one: 0, two: 0 }

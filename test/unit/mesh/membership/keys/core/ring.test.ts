@@ -10,6 +10,7 @@ import {
   USE_VERSION_LEAP_MAX,
   useKey,
 } from '../../../../../../src/mesh/membership/keys/core/ring.ts'
+import { runsOf } from '../../../../../support/sweeps.ts'
 
 const bounds = { keysMax: 4, removedMax: 64 }
 const key = (name: string): RingKey => ({
@@ -136,7 +137,7 @@ describe('rings', () => {
         const ab = meet(a, b)
         expect(shape(meet(ab, b))).toEqual(shape(ab))
       }),
-      { numRuns: 2_000 },
+      { seed: 1, numRuns: runsOf(2_000) },
     )
   })
 
@@ -173,7 +174,7 @@ describe('rings', () => {
         if (!isTorn)
           expect(new Set(members.map((member) => JSON.stringify(shape(member)))).size).toBe(1)
       }),
-      { numRuns: 1_000 },
+      { seed: 1, numRuns: runsOf(1_000) },
     )
   })
 })
