@@ -43,7 +43,7 @@ beforeAll(async () => {
   // A request of a type without a handler fails, and changes nothing.
   for (const type of ['disk.free', 'news'])
     await until(`a handler of ${type}`, async () => {
-      const { code } = await db1.rdb(['message:request', 'db2', type, 'ready?'])
+      const { code } = await db1.rdbHere(['message:request', 'db2', type, 'ready?'])
       return code === 0
     })
   for (const line of senders)

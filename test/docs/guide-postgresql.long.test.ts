@@ -168,7 +168,7 @@ describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
     await app.ready()
     await node.drill(77, 10)
     await until('its load', async () =>
-      /77\s?%/.test((await app.rdb(['db:nodes', 'users'])).stdout),
+      /77\s?%/.test((await app.rdbHere(['db:nodes', 'users'])).stdout),
     )
   })
 

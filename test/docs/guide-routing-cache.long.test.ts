@@ -45,7 +45,7 @@ describe('caching in docs/guides/routing.md', () => {
     await node.ready()
     // A file that has just been written might be written again within the same tick of its clock.
     await until('the file to be old enough', async () => {
-      await node.rdb(['db:query', 'numbers', 'SELECT 1 AS one FROM primes'])
+      await node.rdbHere(['db:query', 'numbers', 'SELECT 1 AS one FROM primes'])
       return ((await counters())['sharedReadsHits'] ?? 0) > 0
     })
     for (const line of commands) results.push(await node.rdb(split(line)))

@@ -9,16 +9,16 @@ it('says so if only a follower has the setting, and follows the writes from ther
   onTestFinished(() => mesh.stop())
   const one = await mesh.start('one', { databaseArgs: [] })
   const { tcpMultiaddrs } = await one.ready()
-  expect(await one.rdb(['db:create', 'shop'])).toMatchObject({ code: 0 })
+  expect(await one.rdbHere(['db:create', 'shop'])).toMatchObject({ code: 0 })
   const databaseArgs = ['--follow', `shop,archive=${join(mesh.folder, 'archive')}`]
   const two = await mesh.start('two', { databaseArgs, seeds: tcpMultiaddrs })
   await two.ready()
   const untilStatusHas = (text: string) =>
-    until(text, async () => (await two.rdb(['status'])).stdout.includes(text))
+    until(text, async () => (await two.rdbHere(['status'])).stdout.includes(text))
   await untilStatusHas('only the primary archives')
-  expect(await two.rdb(['db:promote', 'shop'])).toMatchObject({ code: 0 })
+  expect(await two.rdbHere(['db:promote', 'shop'])).toMatchObject({ code: 0 })
   await untilStatusHas('was current')
-  expect(await one.rdb(['db:promote', 'shop'])).toMatchObject({ code: 0 })
+  expect(await one.rdbHere(['db:promote', 'shop'])).toMatchObject({ code: 0 })
   await until(
     'the archive at the first primary',
     async () => (await one.status()).databases[0]?.replication?.archive?.hasState,
@@ -37,9 +37,9 @@ it('follows the writes, and gives them back when all nodes are gone', async () =
     [two, 'db:promote', 'shop'],
     [two, 'db:query', 'shop', 'INSERT INTO t VALUES (2)'],
   ] as const)
-    expect(await node?.rdb(args)).toMatchObject({ code: 0 })
+    expect(await node?.rdbHere(args)).toMatchObject({ code: 0 })
   await until('the archive', async () =>
-    (await two?.rdb(['status']))?.stdout.includes('was current'),
+    (await two?.rdbHere(['status']))?.stdout.includes('was current'),
   )
   for (const node of mesh.nodes) {
     node.child.kill('SIGTERM')

@@ -105,7 +105,7 @@ async function killDuring(
 }
 
 const SLOW_SQL =
-  'SELECT count(*) AS c FROM numbers a, numbers b WHERE a.n < 20000 AND b.n < 20000 AND (a.n + b.n) % 2 = 0'
+  'SELECT count(*) AS c FROM numbers a, numbers b WHERE a.n < 14000 AND b.n < 14000 AND (a.n + b.n) % 2 = 0'
 
 describe('a query that ends its engine process', () => {
   const DEEP = `SELECT json_transform('1', repeat('[', 100000) || repeat(']', 100000)) AS shape`
@@ -122,7 +122,7 @@ describe('a query that ends its engine process', () => {
       code: 'ERR_ENGINE_CRASHED',
       details: { started: 'no' },
     })
-    for (const { rows } of await Promise.all(others)) expect(rows).toEqual([[200_000_000n]])
+    for (const { rows } of await Promise.all(others)) expect(rows).toEqual([[98_000_000n]])
     expect(processes.pids).toEqual(processesBefore)
     await engine.close()
   })
@@ -152,7 +152,7 @@ describe('an engine process that dies', () => {
   it.runIf(hasProc)('gives its reads to a new one', async () => {
     const engine = await open('reading', 'replica')
     const { answer } = await killDuring(engine, SLOW_SQL)
-    expect(await answer).toEqual([[200_000_000n]])
+    expect(await answer).toEqual([[98_000_000n]])
     await engine.close()
     expect(log.lines.join('\n')).toMatch(
       /warn The engine process \d+ has ended: it was ended by SIGKILL/,

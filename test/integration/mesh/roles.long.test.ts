@@ -47,7 +47,7 @@ it('gives the vote to a witness, and misses no application node', async () => {
 it('lets a witness pass over what the whole mesh follows', async () => {
   expect(await one.rdb(['db:follow', 'numbers', '--everywhere'])).toMatchObject({ code: 0 })
   await until('the setting to arrive', async () =>
-    (await witness.rdb(['settings:list', '--json'])).stdout.includes('role witness'),
+    (await witness.rdbHere(['settings:list', '--json'])).stdout.includes('role witness'),
   )
   expect((await witness.status()).databases).toEqual([])
 })

@@ -7,6 +7,7 @@ import type { NodeStatusView } from '../../../src/node/status-view.ts'
 import { commandsIn } from '../../support/advice.ts'
 import { freePort } from '../../support/processes/free-port.ts'
 import { type NodeProcess, runRdb, TestMesh } from '../../support/processes/nodes.ts'
+import { runRdbHere } from '../../support/processes/rdb-here.ts'
 
 const NAMES = ['a', 'b', 'c']
 const AUTOMATIC = ' --failover auto --sync 1'
@@ -39,11 +40,9 @@ async function end(signal: NodeJS.Signals, ...names: string[]): Promise<void> {
 
 async function run(name: string, line: string, ...more: string[]): Promise<string> {
   const [command = '', ...args] = [...line.split(' '), ...more]
-  const { code, stdout, stderr } = await runRdb([
-    command,
-    ...(args.includes('--node') ? [] : ['--data-dir', node(name).dataDir]),
-    ...args,
-  ])
+  const { code, stdout, stderr } = await (
+    /backup|restore|lease:run/.test(command) ? runRdb : runRdbHere
+  )([command, ...(args.includes('--node') ? [] : ['--data-dir', node(name).dataDir]), ...args])
   expect(code, `${line} on ${name}: ${stderr}`).toBe(0)
   return stdout
 }
@@ -64,7 +63,7 @@ async function setUp(flags: string): Promise<void> {
 }
 
 async function problems(name: string): Promise<Finding[]> {
-  const { stdout } = await node(name).rdb(['doctor', '--json'])
+  const { stdout } = await node(name).rdbHere(['doctor', '--json'])
   return (JSON.parse(stdout) as { findings: Finding[] }).findings.filter(
     ({ level }) => level !== 'ok',
   )

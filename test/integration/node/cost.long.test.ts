@@ -21,7 +21,7 @@ it('counts a forwarded query with its prices, keeps the totals, and names a sile
   await near.ready()
   await mesh.untilAllSee([far, near])
   await until('an answer', async () => {
-    const { code } = await near.rdb(['db:query', 'numbers', 'SELECT * FROM primes'])
+    const { code } = await near.rdbHere(['db:query', 'numbers', 'SELECT * FROM primes'])
     return code === 0
   })
 

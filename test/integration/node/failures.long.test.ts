@@ -270,7 +270,7 @@ describe('a peer that is killed', () => {
     await overload(local)
     // A query gets its peers once, and a newcomer may not be among the healthy ones yet.
     await expect
-      .poll(async () => (await local.rdb(['db:explain-route', 'numbers', slowSql])).stdout)
+      .poll(async () => (await local.rdbHere(['db:explain-route', 'numbers', slowSql])).stdout)
       .toMatch(/(?:remote|newcomer)\d.*fallback/)
     const running = startRdb([
       'db:query',

@@ -155,7 +155,7 @@ it('names the members that did not confirm a step, and the next step', async () 
   })
   // The pause may have made it count as failed, and only running members must confirm a step.
   await until('the other to take part', async () => {
-    const { code } = await one.rdb(['keys:install'])
+    const { code } = await one.rdbHere(['keys:install'])
     return code === 0 && (await keysInFile(two)).length === 2
   })
   expect((await keysInFile(two)).toSorted()).toEqual([old, fresh].toSorted())

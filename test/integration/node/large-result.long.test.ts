@@ -4,6 +4,7 @@
  */
 import { copyFile, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import {
@@ -111,14 +112,11 @@ describe.skipIf(!hasProcessFigures)('3,000,000 rows, forwarded', () => {
   })
 })
 
-/** Waits until none of the figures has grown over ten looks in a row. */
+/** Waits until no figure grows for 300 ms. Within a longer time, an idle node uses some CPU too. */
 async function settled(figures: () => number[]): Promise<void> {
-  let last: number[] = []
-  let same = 0
-  await until('the figures to settle', () => {
-    const now = figures()
-    same = now.every((figure, index) => figure === last[index]) ? same + 1 : 0
-    last = now
-    return same === 10
+  await until('the figures to settle', async () => {
+    const before = String(figures())
+    await delay(300)
+    return String(figures()) === before
   })
 }

@@ -283,7 +283,7 @@ describe('operators', () => {
     // After its pause in the first test, db3 may be on probation, which also shows as failed.
     await until(
       'its removal',
-      async () => (await one.rdb(['members:force-leave', 'db3'])).code === 0,
+      async () => (await one.rdbHere(['members:force-leave', 'db3'])).code === 0,
       180_000,
     )
     three = await comeBack(three)
@@ -364,7 +364,7 @@ describe('operators', () => {
       /"msg":"db3 failed: .*; suspected by db[12]/,
     )
     await until('rdb logs to tell it in a short sentence', async () =>
-      / warn {2}db3 failed: [^;\n]+\n/.test((await one.rdb(['logs'])).stdout),
+      / warn {2}db3 failed: [^;\n]+\n/.test((await one.rdbHere(['logs'])).stdout),
     )
     expect((await three.rdb(['logs'])).stdout).toMatch(/ info {2}db1 joined the mesh\n/)
     const monitored = await until('the monitor to tell it too', () =>

@@ -89,7 +89,7 @@ describe('the outcome of a write at a primary with a synchronous follower', () =
     await Promise.all([primary.ready(), follower.ready()])
     await mesh.untilAllSee(mesh.nodes)
     await vi.waitFor(async () => {
-      expect((await other.rdb(['coordination:init'])).code).toBe(0)
+      expect((await other.rdbHere(['coordination:init'])).code).toBe(0)
     }, PATIENT)
     reader = await connect({ dataDir: primary.dataDir })
     await untilSynchronous()
@@ -173,9 +173,9 @@ describe('the outcome of a write at a primary with a synchronous follower', () =
         expect(await outcomeOf(client.query(ENDLESS, { database, timeoutMs: 200 }))).toBe(
           'ERR_QUERY_TIMEOUT',
         )
-        expect((await nodeOf().rdb(['db:query', database, ENDLESS, '--timeout', '2s'])).code).toBe(
-          4,
-        )
+        expect(
+          (await nodeOf().rdbHere(['db:query', database, ENDLESS, '--timeout', '2s'])).code,
+        ).toBe(4)
       }, PATIENT)
     })
 

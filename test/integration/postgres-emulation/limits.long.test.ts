@@ -19,7 +19,7 @@ beforeAll(async () => {
   other = await mesh.start('other', { args, seeds, databaseArgs: ['--follow', 'shop'] })
   await other.ready()
   const read = ['db:query', 'shop', '/*+ rdb: local-only */ SELECT 1']
-  await until('the copy', async () => (await other.rdb(read)).code === 0)
+  await until('the copy', async () => (await other.rdbHere(read)).code === 0)
   await (await at(primary, false)).require('CREATE TABLE t (id int)')
 })
 afterAll(() => mesh.stop())

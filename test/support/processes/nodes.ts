@@ -82,18 +82,25 @@ export async function runRdb(
   return await startRdb(args, options).ended
 }
 
-/** Resolves to the first truthy value. An empty text or a 0 is what an unwritten file gives. */
+const POLL_MS = { min: 30, max: 250 }
+
+/**
+ * Resolves to the first truthy value. An empty text or a 0 is what an unwritten file gives. Each
+ * question costs CPU, so a long wait asks more rarely, and ends at most a tenth later for that.
+ */
 export async function until<T>(
   what: string,
   condition: () => T | Promise<T>,
   timeoutMs = 60_000,
 ): Promise<NonNullable<T>> {
-  const deadlineMs = performance.now() + timeoutMs
+  const startMs = performance.now()
   for (;;) {
     const value = await condition()
     if (value) return value
-    if (performance.now() > deadlineMs) throw new Error(`waited ${timeoutMs} ms for ${what}`)
-    await new Promise((resolve) => setTimeout(resolve, 30))
+    const waitedMs = performance.now() - startMs
+    if (waitedMs > timeoutMs) throw new Error(`waited ${timeoutMs} ms for ${what}`)
+    const pauseMs = Math.min(POLL_MS.max, Math.max(POLL_MS.min, waitedMs / 10))
+    await new Promise((resolve) => setTimeout(resolve, pauseMs))
   }
 }
 
@@ -164,6 +171,13 @@ export class NodeProcess {
     options: Parameters<typeof startRdb>[1] = {},
   ): Promise<CommandResult> {
     return await runRdb([...args, '--data-dir', this.dataDir], options)
+  }
+
+  /** Like `rdb`, at a tenth of its cost. See `runRdbHere`. */
+  async rdbHere(args: readonly string[]): Promise<CommandResult> {
+    // Scripts load this module too, and cannot run the sources of the command.
+    const { runRdbHere } = await import('./rdb-here.ts')
+    return await runRdbHere([...args, '--data-dir', this.dataDir])
   }
 
   async json<T>(args: readonly string[]): Promise<T> {

@@ -47,7 +47,7 @@ describe('a primary with failover=auto and sync=1', () => {
     await Promise.all([start('a'), start('b')])
     await mesh.untilAllSee(Object.values(nodes))
     await vi.waitFor(async () => {
-      await nodes['witness']?.rdb(['coordination:init'])
+      await nodes['witness']?.rdbHere(['coordination:init'])
       const group = await nodes['witness']?.ask<GroupView>({ method: 'coordination-status' })
       expect(group?.voters).toHaveLength(3)
     }, PATIENT)
@@ -161,7 +161,7 @@ describe('a primary with failover=auto and sync=1', () => {
 
   it('takes other settings from any node, and lets a follower replace a faulty primary', async () => {
     const change = async (...flags: string[]) =>
-      await nodes['witness']?.rdb(['db:failover', 'sales', ...flags])
+      await nodes['witness']?.rdbHere(['db:failover', 'sales', ...flags])
     expect((await change('--failover', 'manual', '--sync', '0'))?.stdout).toContain(
       'manual, sync=0',
     )
@@ -169,7 +169,7 @@ describe('a primary with failover=auto and sync=1', () => {
     expect((await change('--without-follower', 'block'))?.stderr).toContain('needs sync=1')
     expect((await change('--sync', '1'))?.stdout).toContain('failover=manual, sync=1')
     await vi.waitFor(async () => {
-      const shown = await nodes['witness']?.rdb(['db:nodes', 'sales'])
+      const shown = await nodes['witness']?.rdbHere(['db:nodes', 'sales'])
       expect(shown?.stdout).toMatch(/failover=manual.* Synchronous follower: [ab]/)
     }, PATIENT)
     const { primary, follower } = await listedPair()
@@ -180,7 +180,7 @@ describe('a primary with failover=auto and sync=1', () => {
     await rename(other, join(primary === 'a' ? mesh.folder : own, 'sales.duckdb'))
     await vi.waitUntil(async () => !(await isPrimary(primary)), PATIENT)
     await vi.waitFor(async () => {
-      const promoted = await nodes['witness']?.rdb(['db:promote', 'sales', '--to', follower])
+      const promoted = await nodes['witness']?.rdbHere(['db:promote', 'sales', '--to', follower])
       expect(promoted?.stdout).toContain(`go to ${follower}`)
     }, PATIENT)
     const counting = '/*+ rdb: consistency=strong */ SELECT count(*) FROM t WHERE n <= -20'
@@ -190,7 +190,7 @@ describe('a primary with failover=auto and sync=1', () => {
 
   it('takes the first write right after db:create and db:register', async () => {
     const rdb = async (...args: string[]) =>
-      expect(await nodes['a']?.rdb(args), args.join(' ')).toMatchObject({ code: 0 })
+      expect(await nodes['a']?.rdbHere(args), args.join(' ')).toMatchObject({ code: 0 })
     const client = await connect({ dataDir: nodes['a']?.dataDir ?? '' })
     onTestFinished(() => client.close())
     await prepareFile(join(mesh.folder, 'one.duckdb'), [])
@@ -221,7 +221,7 @@ describe('a primary with failover=auto and sync=1', () => {
   it('is followed again after db:convert with takeover off', { timeout: 200_000 }, async () => {
     const { primary, follower } = await listedPair()
     const rdb = async (...args: string[]) =>
-      expect(await nodes['witness']?.rdb(args), args.join(' ')).toMatchObject({ code: 0 })
+      expect(await nodes['witness']?.rdbHere(args), args.join(' ')).toMatchObject({ code: 0 })
     await rdb('db:failover', 'sales', '--failover', 'manual', '--sync', '0')
     nodes[primary]?.child.kill('SIGTERM')
     await nodes[primary]?.exited
@@ -242,11 +242,13 @@ describe('a primary with failover=auto and sync=1', () => {
     await prepareFile(join(mesh.folder, 'sales.duckdb'), ['CREATE TABLE t (n INTEGER PRIMARY KEY)'])
     await start('a')
     await vi.waitFor(async () => {
-      const shown = await nodes['a']?.rdb(['db:nodes', 'sales'])
+      const shown = await nodes['a']?.rdbHere(['db:nodes', 'sales'])
       expect(shown?.stdout).toContain('coordination knows another database called sales')
     }, PATIENT)
     await expect(ask('SELECT count(*) FROM t')).rejects.toThrow()
-    expect((await nodes['a']?.rdb(['db:promote', 'sales', '--force']))?.stdout).toContain('go to a')
+    expect((await nodes['a']?.rdbHere(['db:promote', 'sales', '--force']))?.stdout).toContain(
+      'go to a',
+    )
     await write(1)
     expect(await ask('SELECT count(*) FROM t')).toBe('1')
   })

@@ -53,7 +53,7 @@ describe.skipIf(postgresBin === null)('errors of a PostgreSQL server', () => {
       for (const sql of ['SELECT 1', 'DELETE FROM people'])
         // Which databases of a peer are ready is known some seconds after its start.
         await until(`${node.name} to say why`, async () => {
-          const { code, stderr } = await node.rdb(['db:query', 'gone', sql])
+          const { code, stderr } = await node.rdbHere(['db:query', 'gone', sql])
           return code === 3 && stderr.includes('database "missing" does not exist')
         })
   })

@@ -154,14 +154,16 @@ describe.skipIf(postgresBin === null).each(['node', 'server'])('* with roles=%s'
   it('keeps nothing of dropped databases', async () => {
     for (const node of Object.values(nodes)) {
       await expect.poll(() => remembered(node)).not.toContain('test_')
-      expect((await node.process.rdb(['db:databases'])).stdout).not.toContain('test_')
+      expect((await node.process.rdbHere(['db:databases'])).stdout).not.toContain('test_')
       expect(JSON.stringify((await node.process.status()).alerts)).not.toContain('test_')
     }
   })
 
   it('prefers a database that is named explicitly', async () => {
     expect(await run(nodes.list, 'alias', NAME)).toBe('shop')
-    expect((await nodes.list.process.rdb(['db:unregister', 'shop'])).stderr).toContain('entry *')
+    expect((await nodes.list.process.rdbHere(['db:unregister', 'shop'])).stderr).toContain(
+      'entry *',
+    )
     await nodes.list.process.json(['db:register', 'template1', primary.url('shop'), '--no-save'])
     expect(await run(nodes.list, 'template1', NAME)).toBe('shop')
   })
@@ -190,7 +192,7 @@ describe.skipIf(postgresBin === null).each(['node', 'server'])('* with roles=%s'
     const primaryOfShop = async (): Promise<unknown> =>
       (JSON.parse(await remembered(nodes.list)) as { databases: { shop: unknown } }).databases.shop
     const before = await primaryOfShop()
-    await nodes.list.process.rdb(['leave'])
+    await nodes.list.process.rdbHere(['leave'])
     await until('the exit', () => nodes.list.process.hasExited)
     await replica.stop()
     await primary.stop('fast')
@@ -277,5 +279,7 @@ it('has the doctor warn of a * that serves nothing', async ({ onTestFinished }) 
     '--db',
     `*=postgres://node@127.0.0.1:${await freePort()}/postgres`,
   ])
-  expect((await node.process.rdb(['doctor'])).stdout).toContain('the entry * serves no database')
+  expect((await node.process.rdbHere(['doctor'])).stdout).toContain(
+    'the entry * serves no database',
+  )
 })

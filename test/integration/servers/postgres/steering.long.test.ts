@@ -56,7 +56,7 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
   })
   afterEach(async () => {
     for (const { database } of (await beside.status()).pauses ?? [])
-      await beside.rdb(['db:resume', database])
+      await beside.rdbHere(['db:resume', database])
     await Promise.all(clients.splice(0).map((client) => client.end()))
     await server.sql('DELETE FROM items')
   })
@@ -90,12 +90,18 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
   }
 
   async function rows(sql: string): Promise<Row[]> {
-    const { stdout, stderr } = await beside.rdb(['db:query', 'reedbase', sql, '--format', 'json'])
+    const { stdout, stderr } = await beside.rdbHere([
+      'db:query',
+      'reedbase',
+      sql,
+      '--format',
+      'json',
+    ])
     expect(stderr).toBe('')
     return JSON.parse(stdout) as Row[]
   }
 
-  const pause = (...flags: string[]) => beside.rdb(['db:pause', 'shop', ...flags])
+  const pause = (...flags: string[]) => beside.rdbHere(['db:pause', 'shop', ...flags])
   const isPaused = async (node: NodeProcess) => (await node.status()).pauses?.length === 1
   const count = (): Promise<string> => server.sql('SELECT count(*) FROM items')
   const untilWaiting = (node: NodeProcess, waiting: number): Promise<void> =>
@@ -128,11 +134,13 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
 
     const ended = once(holder, 'error')
     const id = String(shown[0]?.['id'])
-    expect(await beside.rdb(['clients:end', id])).toMatchObject({ code: 0 })
+    expect(await beside.rdbHere(['clients:end', id])).toMatchObject({ code: 0 })
     expect(await ended).toMatchObject([{ code: '57P01' }])
     await answer
     expect(await count()).toBe('0')
-    expect((await beside.rdb(['clients:end', id])).stderr).toContain(`no client has the ID ${id}`)
+    expect((await beside.rdbHere(['clients:end', id])).stderr).toContain(
+      `no client has the ID ${id}`,
+    )
   })
 
   it('stops the running statement of a client that it ends', async () => {
@@ -141,7 +149,7 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
       server.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
     await expect.poll(asleep, SOON).toBe('1')
     const [{ id } = {}] = await rows("FROM clients WHERE state = 'active'")
-    const { stdout } = await beside.rdb(['clients:end', String(id), '--json'])
+    const { stdout } = await beside.rdbHere(['clients:end', String(id), '--json'])
     expect(JSON.parse(stdout)).toMatchObject({ id, node: 'entry', application: 'asleep' })
     expect(await answer).toContain('administrator command')
     await expect.poll(asleep, SOON).toBe('0')
@@ -184,8 +192,8 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
         headers: { 'content-type': 'application/json' },
         body: JSON.stringify({ database: 'shop', sql: INSERT }),
       }),
-      entry.rdb(['db:query', 'shop', INSERT]),
-      beside.rdb(['db:query', 'shop', '--transaction', INSERT]),
+      entry.rdbHere(['db:query', 'shop', INSERT]),
+      beside.rdbHere(['db:query', 'shop', '--transaction', INSERT]),
       library.query(INSERT, { database: 'shop' }),
       ...open.map((client) => client.query(INSERT)),
       ...[beside, entry].map(async (node) => (await logIn(node, 'late')).query(INSERT)),
@@ -197,7 +205,7 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
       })
       .toEqual(Array(4).fill({ role: 'ann' }))
       .finally(() => server.start())
-    expect(await entry.rdb(['db:resume', 'shop'])).toMatchObject({ code: 0 })
+    expect(await entry.rdbHere(['db:resume', 'shop'])).toMatchObject({ code: 0 })
     expect((await answers).slice(0, 3)).toMatchObject([{ status: 200 }, { code: 0 }, { code: 0 }])
     expect(await count()).toBe('8')
     for (const client of open)
@@ -214,7 +222,7 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     expect(code).toBe(1)
     expect(stdout).toMatch(/idle, pinned[^]*busy.*idle in transaction/)
     expect(stdout).not.toContain('\u001b')
-    expect((await entry.rdb(['status'])).stdout).toMatch(/Paused: +shop/)
+    expect((await entry.rdbHere(['status'])).stdout).toMatch(/Paused: +shop/)
     await busy.query('COMMIT')
     await pinned.query('SELECT FROM mine')
     await pinned.end()
@@ -230,9 +238,11 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
       await one.end()
       return null
     })
-    expect(await beside.rdb(['db:pause', 'listed', '--timeout', '1s'])).toMatchObject({ code: 1 })
+    expect(await beside.rdbHere(['db:pause', 'listed', '--timeout', '1s'])).toMatchObject({
+      code: 1,
+    })
     await client.query(`${INSERT}; COMMIT`)
-    expect(await beside.rdb(['db:pause', 'listed'])).toMatchObject({ code: 0 })
+    expect(await beside.rdbHere(['db:pause', 'listed'])).toMatchObject({ code: 0 })
   })
 
   it('stops clients that never rest, and loses none of their writes', async () => {
@@ -250,7 +260,7 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     await server.stop('fast')
     await server.start()
     stop.abort()
-    await beside.rdb(['db:resume', 'shop'])
+    await beside.rdbHere(['db:resume', 'shop'])
     await Promise.all(runs)
     expect(await count()).toBe(String(written))
   })
@@ -266,13 +276,13 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     psql.kill(signal)
     expect(await text(psql.stderr)).toContain(signal === 'SIGINT' ? 'canceling statement' : '')
     await untilWaiting(beside, 0)
-    await beside.rdb(['db:resume', 'shop'])
+    await beside.rdbHere(['db:resume', 'shop'])
     expect(await count()).toBe('0')
   })
 
   it("keeps to a caller's own timeout, and ends by itself", async () => {
     await pause()
-    const { stderr } = await entry.rdb(['db:query', 'shop', INSERT, '--timeout', '2s'])
+    const { stderr } = await entry.rdbHere(['db:query', 'shop', INSERT, '--timeout', '2s'])
     expect(stderr).toContain('shop is paused')
     await pause('--for', '2s')
     await (await logIn(entry, 'patient')).query(INSERT)
@@ -285,19 +295,21 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
       (await beside.status()).pauses?.map(({ database }) => database).sort()
     const holder = await logIn(beside, 'holder', 'small')
     await holder.query(`BEGIN; ${INSERT}`)
-    const held = await entry.rdb(['db:pause', '*', '--timeout', '1s'])
+    const held = await entry.rdbHere(['db:pause', '*', '--timeout', '1s'])
     expect([held.code, held.stdout]).toEqual([1, expect.stringMatching(/holder.*db:resume '\*'/s)])
     expect(await paused()).toEqual(['listed', 'shop', 'small'])
     await holder.query('COMMIT')
-    expect(await entry.rdb(['db:pause', '*'])).toMatchObject({ code: 0 })
-    expect(await entry.rdb(['db:resume', '*'])).toMatchObject({ code: 0 })
+    expect(await entry.rdbHere(['db:pause', '*'])).toMatchObject({ code: 0 })
+    expect(await entry.rdbHere(['db:resume', '*'])).toMatchObject({ code: 0 })
     expect(await paused()).toEqual([])
   })
 
   it('refuses other databases', async () => {
-    await beside.rdb(['db:create', 'duck'])
-    expect((await beside.rdb(['db:pause', 'duck'])).stderr).toContain('is no PostgreSQL database')
-    expect((await beside.rdb(['db:pause', 'shp'])).stderr).toContain('shp')
+    await beside.rdbHere(['db:create', 'duck'])
+    expect((await beside.rdbHere(['db:pause', 'duck'])).stderr).toContain(
+      'is no PostgreSQL database',
+    )
+    expect((await beside.rdbHere(['db:pause', 'shp'])).stderr).toContain('shp')
     expect(await isPaused(beside)).toBe(false)
   })
 
@@ -305,26 +317,26 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     await pause()
     let late = await start('late')
     await expect.poll(() => isPaused(late), SOON).toBe(true)
-    await late.rdb(['leave'])
-    await beside.rdb(['db:resume', 'shop'])
+    await late.rdbHere(['leave'])
+    await beside.rdbHere(['db:resume', 'shop'])
     late = await start('late')
     await expect.poll(() => isPaused(late), SOON).toBe(false)
-    await late.rdb(['leave'])
+    await late.rdbHere(['leave'])
   })
 
   it("holds a login while the database's only node is away", async () => {
     const flags = ['--db', `lone=postgres://mesh@127.0.0.1:${server.port}/postgres?roles=server`]
     const lone = await start('lone', flags)
     await mesh.untilAllSee([beside, entry, lone])
-    await lone.rdb(['db:pause', 'lone'])
-    await lone.rdb(['leave'])
+    await lone.rdbHere(['db:pause', 'lone'])
+    await lone.rdbHere(['leave'])
     const late = logIn(entry, 'late', 'lone')
     await untilWaiting(entry, 1)
     const back = await start('lone', flags)
     await mesh.untilAllSee([beside, entry, back])
-    await back.rdb(['db:resume', 'lone'])
+    await back.rdbHere(['db:resume', 'lone'])
     expect((await (await late).query('SELECT user')).rows).toEqual([{ user: 'ann' }])
-    await back.rdb(['leave'])
+    await back.rdbHere(['leave'])
   })
 
   it('obeys only peers.settings, and keeps its own pause over a restart', async () => {
@@ -332,17 +344,17 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     let closed = await start('closed', flags)
     await mesh.untilAllSee([beside, entry, closed])
     const client = await logIn(closed, 'safe')
-    const { stdout } = await closed.rdb(['db:query', 'reedbase', 'SELECT id FROM clients'])
+    const { stdout } = await closed.rdbHere(['db:query', 'reedbase', 'SELECT id FROM clients'])
     const { id } = JSON.parse(stdout) as { id: string }
     expect(await rows('FROM clients')).toEqual([])
-    expect((await beside.rdb(['clients:end', id])).stderr).toContain('peers.settings')
+    expect((await beside.rdbHere(['clients:end', id])).stderr).toContain('peers.settings')
     expect(await pause('--timeout', '1s')).toMatchObject({
       code: 1,
       stdout: expect.stringMatching(/closed: .*peers\.settings/),
     })
     await client.query('SELECT 1')
-    await closed.rdb(['db:pause', 'shop'])
-    await closed.rdb(['leave'])
+    await closed.rdbHere(['db:pause', 'shop'])
+    await closed.rdbHere(['leave'])
     closed = await start('closed', flags)
     expect(await isPaused(closed)).toBe(true)
   })
