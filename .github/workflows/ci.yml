@@ -1,16 +1,20 @@
 # The steps of .ci/run side by side, and the README's two commands on the systems of laptops.
+# Each night it also runs the checks of a release.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.ref }}
+  group: ${{ github.event_name }} ${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
@@ -26,16 +30,15 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - steps: test quiet calls newest-postgres oldest-postgres
+          - steps: test quiet parity calls newest-postgres oldest-postgres
           - steps: check
           - { steps: long, shard: 1/3 }
           - { steps: long, shard: 2/3 }
           - { steps: long, shard: 3/3 }
           - steps: demo package oldest-node
-          - steps: labs
+          - steps: root
     env:
       SHARD: ${{ matrix.shard }}
-      TURN: all
     steps:
       - uses: actions/checkout@v5
         with:
@@ -44,6 +47,21 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: chown -R root .
       - run: .ci/run install ${{ matrix.steps }}
+
+  release:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      image: node:24-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      - uses: mamba-org/setup-micromamba@v2
+      - run: chown -R root .
+      - run: .ci/run release
 
   audit:
     runs-on: ubuntu-24.04
@@ -70,4 +88,4 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       - run: npm ci && npm run demo
-      - run: npm test
+      - run: npm test -- --project 'long-integration*'

@@ -20,10 +20,10 @@ export const OF_A_KILLED_NODE = [
 
 /** Call it at the top of a test file. */
 export function expectOnlyWarnings(...expected: readonly RegExp[]): void {
-  const warnings = recordWarnings()
+  const takeWarnings = recordWarnings()
   // Hooks run in reverse order, so this one comes after the file's own clean-up.
   afterAll(() => {
     const patterns = [...expected, ...OF_A_BUSY_MACHINE]
-    expect([...warnings].filter((text) => !patterns.some((one) => one.test(text)))).toEqual([])
+    expect(takeWarnings().filter((text) => !patterns.some((one) => one.test(text)))).toEqual([])
   })
 }

@@ -6,10 +6,15 @@ import { afterAll, afterEach, expect } from 'vitest'
 import { watchUnexpected } from '../../src/base/background.ts'
 
 const seen: Error[] = []
-afterAll(watchUnexpected((error) => seen.push(error)))
-afterEach(() => {
-  expect(takeUnexpected(), 'unexpected errors').toEqual([])
-})
+
+/** Call it before each test file. */
+export function failOnUnexpected(): void {
+  seen.length = 0
+  afterAll(watchUnexpected((error) => seen.push(error)))
+  afterEach(() => {
+    expect(takeUnexpected(), 'unexpected errors').toEqual([])
+  })
+}
 
 /** Returns the errors since the last call. A test that causes one on purpose must take it. */
 export function takeUnexpected(): Error[] {

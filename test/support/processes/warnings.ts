@@ -5,10 +5,17 @@ import { join } from 'node:path'
 let folders: Set<string> | null = null
 const warnings = new Set<string>()
 
-/** From now on, the test helpers note the folders that they create. Returns the growing set. */
-export function recordWarnings(): ReadonlySet<string> {
+/**
+ * From now on, the test helpers note the folders that they create. Returns a function that ends
+ * this, and returns the warnings.
+ */
+export function recordWarnings(): () => string[] {
   folders = new Set()
-  return warnings
+  warnings.clear()
+  return () => {
+    folders = null
+    return [...warnings]
+  }
 }
 
 export function watchLogsIn(folder: string): void {

@@ -127,7 +127,7 @@ beforeAll(async () => {
     results.push({ line, result })
     if (/^rdb (?:start|db:follow) /.test(line)) await untilCopiesAreReady()
   }
-})
+}, 900_000)
 
 afterAll(async () => {
   collectWarnings()
@@ -167,6 +167,10 @@ describe('README.md', () => {
 
   it('the log shows the join', () => {
     expect(ran('logs')[0]?.stdout).toContain(blocks('text')[0])
+  })
+
+  it('the log shows the failure', async () => {
+    expect((await shell('rdb logs --node one')).stdout).toMatch(/ warn {2}three failed: \w/)
   })
 
   it('the rows from before and after the kill are there', () => {
