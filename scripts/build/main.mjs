@@ -35,7 +35,7 @@ const isCurrent = existsSync(RECORD) && readFileSync(RECORD, 'utf8') === sources
 if (!isCurrent || !process.argv.includes('--if-stale')) {
   rmSync(RECORD, { force: true })
   removeOrphans()
-  run('node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.json')
+  run('node_modules/typescript-7/bin/tsc', '-p', 'tsconfig.build.json')
   for (const step of ['dashboard', 'bundle', 'bundle-types']) run(`scripts/build/${step}.mjs`)
   writeFileSync(RECORD, sources + hashOf(OUTPUTS))
 }
