@@ -43,18 +43,7 @@ export default tseslint.config(
   },
   {
     files: ['src/**/*.ts', 'test/**/*.ts'],
-    languageOptions: { parserOptions: { projectService: true } },
     rules: {
-      '@typescript-eslint/no-floating-promises': 'error',
-      '@typescript-eslint/no-misused-promises': [
-        'error',
-        { checksVoidReturn: { attributes: false } },
-      ],
-      '@typescript-eslint/await-thenable': 'error',
-      '@typescript-eslint/switch-exhaustiveness-check': [
-        'error',
-        { considerDefaultExhaustiveForUnions: true },
-      ],
       '@typescript-eslint/consistent-type-imports': 'error',
       '@typescript-eslint/no-unused-vars': [
         'error',
@@ -86,13 +75,11 @@ export default tseslint.config(
     },
   },
   {
-    // A rejection that nobody handles ends the process: use background() of base/background.ts.
-    // The dashboard's page runs in a browser, where it does not.
+    // The rule against floating promises in .oxlintrc.json sees only statements, and so misses
+    // `() => void work()`.
     files: ['src/**/*.ts'],
     ignores: ['src/monitoring/dashboard/page/**'],
     rules: {
-      '@typescript-eslint/no-floating-promises': ['error', { ignoreVoid: false }],
-      // The rule above sees only statements, not `() => void work()`.
       'no-void': 'error',
     },
   },

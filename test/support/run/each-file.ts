@@ -1,4 +1,4 @@
-/** Prepares the process for a test file. Files share a process, so each leaves it as it found it. */
+/** Prepares the process for a test file, and restores it afterwards, since files share it. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,6 @@
 /**
- * Records the wall and CPU time of each test file, for the list with which `.ci/run` ends. A control
- * group for each file counts the CPU time of all that it starts, also of servers that detach.
+ * Records the wall and CPU time of each test file, for the list with which `.ci/run` ends. A
+ * control group for each file counts the CPU time of all that it starts, also of detached servers.
  */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
