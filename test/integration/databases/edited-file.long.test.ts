@@ -145,7 +145,9 @@ describe('the file of a primary with a record', { timeout: 120_000 }, () => {
     const writing = run('INSERT INTO t FROM range(100000)').then(() => 'written')
     while ((await Promise.race([writing, setImmediate()])) !== 'written')
       rmSync(`${path}.wal`, { force: true })
-    // If the removal came after the commit, the engine sees the log vanish and reopens the file.
+    // This process may have had no CPU while the log existed. After the commit, the engine sees the
+    // log vanish and reopens the file.
+    rmSync(`${path}.wal`, { force: true })
     await vi.waitFor(async () => expect((await recorded()).number).toBeGreaterThan(number), PATIENT)
   })
 
