@@ -2,6 +2,7 @@ import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
 import { FileCostReporter } from './test/support/run/file-costs.ts'
 import { QuietReporter } from './test/support/run/quiet-reporter.ts'
+import { SweepsFirst } from './test/support/run/sweeps-first.ts'
 
 // Tests and their engines load the sources. With a cache, that takes a quarter of the time.
 process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(
@@ -30,6 +31,7 @@ export default defineConfig({
     hookTimeout: 120_000,
     expect: { poll: { timeout: 30_000 } },
     reporters: [new QuietReporter(), new FileCostReporter()],
+    sequence: { sequencer: SweepsFirst },
     silent: 'passed-only',
     globalSetup: 'test/support/run/temporary-folder.ts',
     setupFiles: 'test/support/run/each-file.ts',
