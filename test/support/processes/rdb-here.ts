@@ -2,7 +2,6 @@
 import { processContext, type TextOutput } from '../../../src/cli/context.ts'
 import { terminalText } from '../../../src/cli/output/terminal-text.ts'
 import { run } from '../../../src/cli/program.ts'
-import type { CommandResult } from './nodes.ts'
 
 const ofProcess = { ...processContext([]), ownsProcess: false }
 
@@ -10,7 +9,9 @@ const ofProcess = { ...processContext([]), ownsProcess: false }
  * A process for a command costs 0.3 s of CPU or more. Use this where a test repeats a command until
  * something holds, or only steers its nodes. The command has no input, and gets no signals.
  */
-export async function runRdbHere(args: readonly string[]): Promise<CommandResult> {
+export async function runRdbHere(
+  args: readonly string[],
+): Promise<{ code: number; stdout: string; stderr: string }> {
   const [stdout, stderr] = [recordedOutput(), recordedOutput()]
   const stdin = { ...ofProcess.stdin, isTerminal: false, read: () => Promise.resolve('') }
   const code = await run(args, { ...ofProcess, stdin, stdout, stderr, onSignal: () => () => {} })
