@@ -20,7 +20,7 @@ import { type CommandResult, until } from '../support/processes/nodes.ts'
 import { collectWarnings, watchLogsIn } from '../support/processes/warnings.ts'
 import { expectOnlyWarnings, OF_A_KILLED_NODE } from '../support/expected-warnings.ts'
 
-expectOnlyWarnings(...OF_A_KILLED_NODE)
+expectOnlyWarnings(...OF_A_KILLED_NODE, /^ReedBase Mesh was not tested on /)
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const readme = await readFile(join(root, 'README.md'), 'utf8')
