@@ -38,11 +38,13 @@ run_steps() {
 run_step() {
   local step=$1 began=$SECONDS own=${group:+$group/$1} outcome=passed
   echo "== $step"
+  # Only a pass removes this mark, so a step also fails the run if its runner is killed.
+  touch "$records/$step.owed"
   install -m 666 /dev/null "$records/$step.files"
   own=$own CI_FILE_COSTS=$records/$step.files in_step "step_$step" >"$records/$step.log" 2>&1 &
   # A pipe would stay open while any process of the step lives.
   tail --lines +1 --follow --sleep-interval 0.2 --pid $! "$records/$step.log" | sed -u "s/^/$step: /"
-  wait $! || outcome=FAILED
+  if wait $!; then rm "$records/$step.owed"; else outcome=FAILED; fi
   printf '%-18s %6d %6s  %s\n' "$step" $((SECONDS - began)) "$(cpu_seconds "$own")" "$outcome" \
     >>"$records/steps"
   remove_group "$own"
@@ -71,7 +73,7 @@ remove_group() {
   find "$1" -depth -type d -exec rmdir {} +
 }
 
-have_passed() { ! grep -q FAILED "$records/steps"; }
+have_passed() { ! compgen -G "$records/*.owed" >/dev/null; }
 
 report_run() {
   printf '\n%6s %6s  %s\n' 'CPU s' 'wall s' 'the dearest test files'
