@@ -38,6 +38,23 @@ export function replicaError(database: string): MeshError {
 }
 
 /**
+ * A replica would answer the read wrongly. Outside a transaction, `details.writes` makes the entry
+ * node place it again as it places a write.
+ */
+export function primaryReadError(isInTransaction: boolean): MeshError {
+  return new MeshError(
+    'ERR_NOT_PRIMARY',
+    'the statement asks about transactions or the log, which only the primary can answer',
+    isInTransaction
+      ? {
+          details: { started: 'no' },
+          nextStep: 'Begin a transaction that is not read-only, or route it to the primary.',
+        }
+      : { details: { started: 'no', writes: true }, nextStep: 'Route it to the primary.' },
+  )
+}
+
+/**
  * A statement that was placed as a read turned out to write, as a view over `nextval` does. It has
  * changed nothing, and `details.writes` makes the entry node place it again as a write.
  */

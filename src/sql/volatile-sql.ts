@@ -33,6 +33,7 @@ const names = [
   'last_value(?!\\s*\\()',
   'setval',
   'txid_\\w+',
+  'mxid_age',
   'pg_\\w+',
   'duckdb_\\w+',
   'information_schema',

@@ -5,7 +5,7 @@ import { MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Finish } from '../../base/time/shared-question.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
-import { replicaError } from '../engine-errors.ts'
+import { primaryReadError, replicaError } from '../engine-errors.ts'
 import type {
   Access,
   BeginOptions,
@@ -392,6 +392,7 @@ export class Engine implements PostgresEngine {
     const inspection = await this.#classifier.inspect(request.sql)
     const { access } = inspection
     this.#checkServing(access)
+    if (inspection.asksPrimary === true && this.role !== 'primary') throw primaryReadError(false)
     if (request.isReadOnly === true) {
       await this.#classifier.checkHarmless(request.sql)
       return await (this.#reader?.reads ?? this.#reads).execute(request)

@@ -13,7 +13,7 @@ import type { TimelineCheck } from './connections/timeline-check.ts'
 import type { QueryRun } from './connections/query-run.ts'
 import type { RunResults } from './results/run-results.ts'
 import { isConnectionLost, meshErrorOf, transactionErrorOf } from './server-error.ts'
-import { readOnlyTransactionError } from '../engine-errors.ts'
+import { primaryReadError, readOnlyTransactionError } from '../engine-errors.ts'
 import type { ServerPositions } from './server-positions.ts'
 import { changesData, checkStrings, type StatementClassifier } from './statements/classifier.ts'
 import { checkBehindPooler } from './statements/statement-policy.ts'
@@ -150,6 +150,7 @@ export class Transactions {
     if (isPooled) checkBehindPooler(inspection.facts)
     if (transactionAccess === 'read' && changesData(inspection))
       throw readOnlyTransactionError({ started: 'no' })
+    if (inspection.asksPrimary === true && !this.#deps.isPrimary()) throw primaryReadError(true)
     if (isReadOnly) {
       checkStrings(request.sql, reported)
       await this.#deps.classifier.checkHarmless(request.sql)

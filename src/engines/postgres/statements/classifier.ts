@@ -38,6 +38,8 @@ export interface KindSource {
 export interface Inspection {
   readonly access: Access
   readonly facts: StatementFacts
+  /** Present if it calls a function that only the primary answers rightly. */
+  readonly asksPrimary?: true
 }
 
 /** Whether a read-only transaction must refuse the statement. Session state is not data. */
@@ -115,15 +117,18 @@ export class StatementClassifier {
   async inspect(sql: string, isInTransaction = false): Promise<Inspection> {
     const facts = await this.#factsOf(sql)
     checkStatement(facts, isInTransaction)
-    const access =
+    const mayRead =
       hasFormOfRead(facts) &&
       this.#misjudged.get(sql) === undefined &&
-      (await this.#areReads(facts.functions)) &&
-      // A replica would grant a lock without asking the primary.
-      ((await this.#code.effectsOf(facts)) & (Effect.leavesState | Effect.locks)) === 0
-        ? 'read'
-        : 'write'
-    return { access, facts }
+      (await this.#areReads(facts.functions))
+    // A read-only transaction runs DECLARE, although that is no read.
+    const effects =
+      mayRead || facts.kind === 'DeclareCursorStmt' ? await this.#code.effectsOf(facts) : 0
+    // A replica would grant a lock without asking the primary.
+    const access =
+      mayRead && (effects & (Effect.leavesState | Effect.locks)) === 0 ? 'read' : 'write'
+    const asksPrimary = facts.asksXidAge === true || (effects & Effect.asksPrimary) !== 0
+    return asksPrimary ? { access, facts, asksPrimary } : { access, facts }
   }
 
   /**

@@ -131,9 +131,12 @@ export class CodeCatalog {
       },
       effects,
     )
-    if ((effects & (Effect.locks | Effect.pins)) !== 0)
+    // Beside a volatile function or in a cursor, the call would otherwise stay in a replica's block.
+    const hidesQuestion = (effects & Effect.asksPrimary) !== 0 && kind.effect !== 'read'
+    if ((effects & (Effect.locks | Effect.pins)) !== 0 || hidesQuestion)
       return { ...kind, server: 'primary', isGrantedByReplica: true }
-    if ((effects & Effect.needsPrimary) !== 0) return { ...kind, server: 'primary' }
+    if ((effects & (Effect.needsPrimary | Effect.asksPrimary)) !== 0)
+      return { ...kind, server: 'primary' }
     // State that a function leaves would be lost with its replica, so the load must not move it.
     const asksOwn =
       (effects & (Effect.asksOwnServer | Effect.leavesState)) !== 0 && kind.server === 'any'

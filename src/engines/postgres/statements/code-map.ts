@@ -13,7 +13,7 @@ import {
   settingsIn,
   transactionSettingsIn,
 } from './code-text.ts'
-import { ROLE_SETTING, serverFor } from './statement-kinds.ts'
+import { isPrimaryFunction, ROLE_SETTING, serverFor, showsXidAge } from './server-objects.ts'
 import { HARMLESS_VOLATILE } from './statement-policy.ts'
 
 export const Effect = {
@@ -49,6 +49,8 @@ export const Effect = {
   usesSequence: 16384,
   /** Reads a `lastval()` that an earlier statement has left. */
   readsLastval: 32768,
+  /** Calls a function that only the primary answers rightly, such as `pg_current_snapshot`. */
+  asksPrimary: 65536,
   /** A function that shows a write, or has no body to look at. It must not be declared STABLE. */
   writes: 1 << 20,
 } as const
@@ -178,6 +180,7 @@ export class CodeMap {
         if (setting.includes('.')) localNames.add(setting)
         else if (!CONTEXT_SETTINGS.includes(setting)) this.#add(key, Effect.hidesLocalSetting)
       this.#add(key, stateShownBy(code))
+      if (showsXidAge(code)) this.#add(key, Effect.asksPrimary)
       if (code === RETURNS_CURSOR) this.#add(key, Effect.asksOwnServer)
       const used = namesIn(code)
       for (const [, field = ''] of code.toLowerCase().matchAll(FIELD))
@@ -313,6 +316,7 @@ function builtInEffects(name: string): number {
   if (NOW.test(name)) return Effect.readsNow
   if (CLOCK.test(name)) return Effect.readsClock
   if (name.endsWith('(') && LASTING_FUNCTIONS.has(name.slice(0, -1))) return PINNING | Effect.lasts
+  if (name.endsWith('(') && isPrimaryFunction(name.slice(0, -1))) return Effect.asksPrimary
   if (!name.startsWith('pg_')) return READ_ANY.includes(name) ? Effect.runs : 0
   if (SESSION_LOCK.test(name)) return PINNING | Effect.locks
   if (TRANSACTION_LOCK.test(name)) return Effect.locks

@@ -1,4 +1,5 @@
 /** Facts from a statement's parse tree, few enough to cross from the parser's thread. */
+import { XID_COLUMN } from './server-objects.ts'
 
 export interface StatementFacts {
   readonly statements: number
@@ -19,6 +20,8 @@ export interface StatementFacts {
   readonly hidesTables?: true
   /** Present if it has a keyword such as CURRENT_TIMESTAMP (`now`), or only CURRENT_DATE. */
   readonly clock?: 'now' | 'date'
+  /** Present if it calls `age` with an argument that is written as a transaction ID. */
+  readonly asksXidAge?: true
   /** The types of its casts, `schema.name` where written so. Absent without any. */
   readonly types?: readonly string[]
   /** Called functions, `schema.name` where written so; lower case unless quoted. */
@@ -30,6 +33,8 @@ export interface StatementFacts {
 }
 
 const TIME_KEYWORD = /^SVFOP_(?:CURRENT_|LOCAL)TIME/
+const AGE = /^(?:pg_catalog\.)?age$/
+const XID = /^(?:pg_catalog\.)?xid$/
 const CHANGES = new Set(['InsertStmt', 'UpdateStmt', 'DeleteStmt', 'MergeStmt'])
 /** A statement with more functions or tables than this counts as a write. */
 const NAMES_MAX = 1024
@@ -51,6 +56,7 @@ export function readFacts(parsed: unknown): StatementFacts {
   let writes = false
   let isTemporary = false
   let hidesTables = false
+  let asksXidAge = false
   let clock: StatementFacts['clock']
   let isLocal = tree?.['is_local'] === true || tree?.['name'] === 'TRANSACTION'
   // Use an explicit stack: a tree can be as deep as its statement is long.
@@ -71,6 +77,7 @@ export function readFacts(parsed: unknown): StatementFacts {
       if (value === 'SVFOP_CURRENT_DATE') clock ??= 'date'
       if (value === 'ONCOMMIT_DROP') isLocal = true
       if (key === 'FuncCall') functions.add(dotted((value as Tree)['funcname']))
+      if (key === 'FuncCall' && isXidAge(value as Tree)) asksXidAge = true
       if (key === 'CommonTableExpr') {
         const name = String((value as Tree)['ctename'])
         withNames.add(name)
@@ -101,10 +108,21 @@ export function readFacts(parsed: unknown): StatementFacts {
     isLocal,
     ...(hidesTables && { hidesTables }),
     ...(clock && { clock }),
+    ...(asksXidAge && { asksXidAge }),
     ...(types.size > 0 && { types: [...types].slice(0, NAMES_MAX) }),
     functions: [...functions].slice(0, NAMES_MAX),
     tables: [...tables].filter((name) => !withNames.has(name)).slice(0, NAMES_MAX),
   }
+}
+
+function isXidAge(call: Tree): boolean {
+  if (!AGE.test(dotted(call['funcname']))) return false
+  const [argument, ...others] = (call['args'] ?? []) as readonly Tree[]
+  if (others.length > 0) return false
+  const [kind, tree = {}] = unwrap(argument)
+  if (kind === 'ColumnRef') return XID_COLUMN.test(dotted((tree['fields'] as Tree[]).slice(-1)))
+  if (kind === 'TypeCast') return XID.test(dotted((tree['typeName'] as Tree)['names']))
+  return kind === 'FuncCall' && XID.test(dotted(tree['funcname']))
 }
 
 export function unwrap(node: unknown): [string, Tree | undefined] {

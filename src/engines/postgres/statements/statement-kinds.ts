@@ -1,8 +1,11 @@
 /** Reads from a parse tree what each statement of a PostgreSQL client's text does, and where. */
 import { screen, type Harmless } from '../read-only/harmless-statements.ts'
 import { onlySetsLocalConfig } from './local-config.ts'
+import { ROLE_SETTING, serverFor, showsOnlyState } from './server-objects.ts'
 import { readFacts, unwrap, type StatementFacts, type Tree } from './statement-facts.ts'
 import { hasFormOfRead, KNOWN_READS } from './statement-policy.ts'
+
+export { ROLE_SETTING }
 
 export interface StatementKind {
   /** The statement's step in a transaction block. PREPARE TRANSACTION counts as a commit. */
@@ -72,17 +75,6 @@ export const WRITE: StatementKind = { ...SESSION, effect: 'write', server: 'prim
 
 /** The bit for WITH HOLD in the options of DECLARE. */
 const CURSOR_HOLD = 0x20
-/** Views that describe one server, and differ between a primary and its replicas. */
-const SERVER_VIEW =
-  /^(?:pg_catalog\.|public\.)?pg_(?:stat_|statio_|replication_|(?:locks|settings|file_settings|hba_file_rules)$)/
-const SERVER_FUNCTION =
-  /^(?:pg_catalog\.)?pg_(?:stat_get_|last_wal_|last_xact_|(?:is_in_recovery|backend_pid|blocking_pids|postmaster_start_time|conf_load_time)$)/
-/** An unlogged table is empty on a replica. */
-const SIZE_FUNCTION = /^(?:pg_catalog\.)?pg_(?:relation|table|indexes|total_relation)_size$/
-/** Views that a replica shows otherwise, without an error. */
-const PRIMARY_VIEW = /^(?:pg_catalog\.)?pg_(?:prepared_xacts|sequences)$/
-/** Settings that show whether the server is a replica. */
-export const ROLE_SETTING = /transaction_read_only|in_hot_standby/i
 const ROW_STATEMENT = /^(?:Select|Insert|Update|Delete|Merge)Stmt$/
 const CATALOG_TABLE = /^(?:pg_|information_schema\.)/
 
@@ -169,18 +161,6 @@ function kindOf(node: unknown, isWhole = false): StatementKind {
   }
 }
 
-/** Returns the server that these views and functions of PostgreSQL itself need. */
-export function serverFor(
-  tables: readonly string[],
-  functions: readonly string[],
-): StatementKind['server'] {
-  if (tables.some((name) => PRIMARY_VIEW.test(name))) return 'primary'
-  const isAboutServer =
-    tables.some((name) => SERVER_VIEW.test(name)) ||
-    functions.some((name) => SERVER_FUNCTION.test(name) || SIZE_FUNCTION.test(name))
-  return isAboutServer ? 'own' : 'any'
-}
-
 function kindOfQuery(node: unknown, facts: StatementFacts): StatementKind {
   if (!hasFormOfRead(facts)) return WRITE
   const { tables } = facts
@@ -189,15 +169,11 @@ function kindOfQuery(node: unknown, facts: StatementFacts): StatementKind {
   const asksSetting =
     functions.some((name) => name.endsWith('current_setting')) &&
     (tables.every((name) => CATALOG_TABLE.test(name)) || ROLE_SETTING.test(JSON.stringify(node)))
-  const named = serverFor(tables, functions)
+  const named = facts.asksXidAge === true ? 'primary' : serverFor(tables, functions)
   const server = named === 'any' && asksSetting ? 'own' : named
   const isDataless =
     server === 'own' &&
-    !functions.some((name) => SIZE_FUNCTION.test(name)) &&
-    tables.every((name) => SERVER_VIEW.test(name)) &&
-    functions.every(
-      (name) => SERVER_FUNCTION.test(name) || KNOWN_READS.has(name.replace(/^pg_catalog\./, '')),
-    )
+    showsOnlyState(tables, functions, (name) => KNOWN_READS.has(name.replace(/^pg_catalog\./, '')))
   return {
     ...SESSION,
     effect: isDataless ? 'setting' : 'read',

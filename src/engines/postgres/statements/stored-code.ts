@@ -7,6 +7,7 @@ import { CodeMap, RETURNS_CURSOR, type StoredObject } from './code-map.ts'
 /** Objects with a lower OID belong to PostgreSQL itself. */
 const FIRST_USER_OID = 16_384
 const SET_CONFIG_OID = 2078
+const XID_AGE_OID = 1181
 const NAMES_MAX = 10_000
 /** Patterns in stored trees: CURRENT_TIMESTAMP and its kin, CURRENT_DATE, `'now'::text::date`. */
 const TIME_KEYWORD = 'SQLVALUEFUNCTION :op [1-8] '
@@ -88,6 +89,8 @@ WITH stored AS (
   ) FROM trees JOIN pg_class ON oid = relation
   UNION ALL SELECT kind, relname, CASE WHEN tree ~ '${TIME_KEYWORD}' THEN 'now(' ELSE 'current_date' END
     FROM trees JOIN pg_class ON oid = relation WHERE tree ~ '${TIME_KEYWORD}|${DATE_KEYWORD}|${TEXT_TO_TIME}'
+  UNION ALL SELECT kind, relname, 'age(xmin)' FROM trees JOIN pg_class ON oid = relation
+    WHERE tree LIKE '%:funcid ${XID_AGE_OID} %'
   UNION ALL SELECT kind, relname, 'tablesample' FROM trees JOIN pg_class ON oid = relation
     WHERE tree LIKE '%{TABLESAMPLECLAUSE %'
   UNION ALL SELECT kind, relname, 'transaction_read_only' FROM trees JOIN pg_class ON oid = relation
