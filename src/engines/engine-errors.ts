@@ -38,20 +38,18 @@ export function replicaError(database: string): MeshError {
 }
 
 /**
- * A replica would answer the read wrongly. Outside a transaction, `details.writes` makes the entry
- * node place it again as it places a write.
+ * A replica would answer the read wrongly. `details.writes` makes the entry node place it again as
+ * it places a write. A read-only client may not be placed so, and only tries the next copy.
  */
-export function primaryReadError(isInTransaction: boolean): MeshError {
-  return new MeshError(
-    'ERR_NOT_PRIMARY',
-    'the statement asks about transactions or the log, which only the primary can answer',
-    isInTransaction
-      ? {
-          details: { started: 'no' },
-          nextStep: 'Begin a transaction that is not read-only, or route it to the primary.',
-        }
-      : { details: { started: 'no', writes: true }, nextStep: 'Route it to the primary.' },
-  )
+export function primaryReadError(sender: 'client' | 'read-only client' | 'transaction'): MeshError {
+  const message = 'the statement asks about transactions or the log, which only the primary knows'
+  return new MeshError('ERR_NOT_PRIMARY', message, {
+    details: { started: 'no', ...(sender === 'client' && { writes: true }) },
+    nextStep:
+      sender === 'transaction'
+        ? 'Begin a transaction that is not read-only, or route it to the primary.'
+        : 'Route it to the primary with a hint, such as prefer-remote or label=….',
+  })
 }
 
 /**

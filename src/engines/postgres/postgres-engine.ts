@@ -392,7 +392,8 @@ export class Engine implements PostgresEngine {
     const inspection = await this.#classifier.inspect(request.sql)
     const { access } = inspection
     this.#checkServing(access)
-    if (inspection.asksPrimary === true && this.role !== 'primary') throw primaryReadError(false)
+    if (inspection.asksPrimary === true && this.role !== 'primary')
+      throw primaryReadError(request.isReadOnly === true ? 'read-only client' : 'client')
     if (request.isReadOnly === true) {
       await this.#classifier.checkHarmless(request.sql)
       return await (this.#reader?.reads ?? this.#reads).execute(request)

@@ -150,7 +150,8 @@ export class Transactions {
     if (isPooled) checkBehindPooler(inspection.facts)
     if (transactionAccess === 'read' && changesData(inspection))
       throw readOnlyTransactionError({ started: 'no' })
-    if (inspection.asksPrimary === true && !this.#deps.isPrimary()) throw primaryReadError(true)
+    if (inspection.asksPrimary === true && !this.#deps.isPrimary())
+      throw primaryReadError('transaction')
     if (isReadOnly) {
       checkStrings(request.sql, reported)
       await this.#deps.classifier.checkHarmless(request.sql)

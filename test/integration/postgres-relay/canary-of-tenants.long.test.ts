@@ -68,7 +68,7 @@ const LOGINS = [
   ['SET ROLE web', "SELECT keep('b')"],
 ]
 /** Statements that take a transaction to the primary: beforehand, or after a replica's refusal. */
-const MOVES = ['TABLE scratch', 'SELECT txid_current() > 0']
+const MOVES = ['TABLE scratch', "SELECT pg_walfile_name('0/1') > ''"]
 
 const STATEMENTS = [
   ...[READ, READ, STATE, STATE, 'SELECT 1 / 0', 'SELECT nothing', ''],

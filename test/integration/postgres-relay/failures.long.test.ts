@@ -70,7 +70,7 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
       ...['RowDescription n 23', 'DataRow 1', 'CommandComplete SELECT 1'],
       ...['RowDescription n 23', 'DataRow 7', 'CommandComplete SELECT 1', 'ReadyForQuery I'],
     ])
-    expect(await (await enter()).query('SELECT pg_current_wal_lsn() > $$0/0$$')).toContain(
+    expect(await (await enter()).query('SELECT pg_walfile_name($$0/1$$) > $$$$')).toContain(
       'DataRow t',
     )
     const serializable = await enter({ default_transaction_isolation: 'serializable' })

@@ -79,17 +79,21 @@ describe.skipIf(postgresBin === null)('the functions of PostgreSQL', () => {
   let folder: string
   let primary: TestServer
   let replica: TestServer
-  const nodes = new Map<string, { readonly node: OperatedNode; readonly port: number }>()
+  const nodes = new Map<
+    string,
+    { readonly node: OperatedNode; readonly port: number; readonly httpPort: number }
+  >()
 
   async function start(name: string, url: string, cpuPercent: number): Promise<void> {
-    const [port, dataDir] = [await freePort(), join(folder, name)]
+    const [port, httpPort, dataDir] = [await freePort(), await freePort(), join(folder, name)]
     const node = await createNode({
       ...{ name, dataDir, listen: '127.0.0.1:0', latencyThreshold: '60s', overloadDwell: '0ms' },
       seeds: name === 'second' ? nodes.get('first')!.node.tcpMultiaddrs.slice(0, 1) : [],
       postgres: { listen: `127.0.0.1:${port}` },
+      http: { listen: `127.0.0.1:${httpPort}` },
       databases: { shop: url },
     })
-    nodes.set(name, { node, port })
+    nodes.set(name, { node, port, httpPort })
     const drill = { method: 'drill-start', cpuPercent, memoryPercent: 10, forMs: 900_000 } as const
     await callControlOnce({ dataDir }, drill)
   }
@@ -107,6 +111,17 @@ describe.skipIf(postgresBin === null)('the functions of PostgreSQL', () => {
     for await (const row of (await nodes.get(name)!.node.query(sql, { database })).rows())
       port = row['port']
     return port
+  }
+
+  const httpOf = (name: string) => async (sql: string) => {
+    const response = await fetch(`http://127.0.0.1:${nodes.get(name)!.httpPort}/api/v1/query`, {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json', Accept: 'text/csv' },
+      body: JSON.stringify({ database, sql }),
+    })
+    const text = await response.text()
+    expect(response.status, text).toBe(200)
+    return Number.parseInt(text.split('\n')[1] ?? '')
   }
 
   beforeAll(async () => {
@@ -135,16 +150,20 @@ describe.skipIf(postgresBin === null)('the functions of PostgreSQL', () => {
   })
 
   describe.each(['first', 'second', 'list'])('at the node %s', (name) => {
-    it.each(['port', 'library'])('run where their answer is right, through the %s', async (way) => {
-      const ask = way === 'port' ? await connectTo(name) : libraryOf(name)
-      const untilAtReplica = (sql: string): Promise<unknown> =>
-        until(`${sql} at the replica`, async () => (await ask(sql)) === replica.port)
-      for (const rest of AT_ANY_COPY) await untilAtReplica(PORT + rest)
-      for (const rest of AT_PRIMARY) {
-        await untilAtReplica(PORT)
-        expect([rest, await ask(PORT + rest)]).toEqual([rest, primary.port])
-      }
-    })
+    it.each(['port', 'library', 'HTTP API'])(
+      'run where their answer is right, through the %s',
+      async (way) => {
+        const ask =
+          way === 'port' ? await connectTo(name) : (way === 'library' ? libraryOf : httpOf)(name)
+        const untilAtReplica = (sql: string): Promise<unknown> =>
+          until(`${sql} at the replica`, async () => (await ask(sql)) === replica.port)
+        for (const rest of AT_ANY_COPY) await untilAtReplica(PORT + rest)
+        for (const rest of AT_PRIMARY) {
+          await untilAtReplica(PORT)
+          expect([rest, await ask(PORT + rest)]).toEqual([rest, primary.port])
+        }
+      },
+    )
   })
 
   it('move a read-only transaction to the primary', async () => {
@@ -169,15 +188,14 @@ describe.skipIf(postgresBin === null)('the functions of PostgreSQL', () => {
   })
 
   it('run in a read-only transaction of the library only at the primary', async () => {
-    const { node } = nodes.get('second')!
-    const run = (sql: string, route = ''): Promise<unknown> =>
-      node.transaction(database, async (work) => void (await work.query(sql)), {
+    const runAt = (name: string, sql: string): Promise<unknown> =>
+      nodes.get(name)!.node.transaction(database, async (work) => void (await work.query(sql)), {
         readOnly: true,
-        route,
+        route: 'local-only',
       })
     for (const sql of ['TABLE seen', 'DECLARE c CURSOR FOR SELECT pg_current_snapshot()']) {
-      await expect(run(sql)).rejects.toMatchObject({ code: 'ERR_NOT_PRIMARY' })
-      await run(sql, 'prefer-remote')
+      await expect(runAt('second', sql)).rejects.toMatchObject({ code: 'ERR_NOT_PRIMARY' })
+      await runAt('first', sql)
     }
   })
 })
