@@ -131,7 +131,7 @@ export class CodeCatalog {
       },
       effects,
     )
-    // Beside a volatile function or in a cursor, the call would otherwise stay in a replica's block.
+    // Beside a volatile function or in a cursor, the call could otherwise stay at a replica.
     const hidesQuestion = (effects & Effect.asksPrimary) !== 0 && kind.effect !== 'read'
     if ((effects & (Effect.locks | Effect.pins)) !== 0 || hidesQuestion)
       return { ...kind, server: 'primary', isGrantedByReplica: true }

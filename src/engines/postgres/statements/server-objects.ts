@@ -30,7 +30,7 @@ const STATE_VIEW = builtIn(
   'pg_catalog|public',
 )
 
-/** Functions and views that describe one server's files. An unlogged table is empty on a replica. */
+/** Functions and views about one server's files. Unlogged tables are empty on replicas. */
 const FILE_FUNCTION = builtIn(`
   pg_relation_size pg_table_size pg_indexes_size pg_total_relation_size pg_database_size
   pg_tablespace_* pg_available_extension* pg_extension_update_paths`)

@@ -11,6 +11,7 @@ import { patternOf } from '../../../../src/postgres-protocol/settings/harmless-s
 import { freePort } from '../../../support/processes/free-port.ts'
 import { until } from '../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
+import { runRdbHere } from '../../../support/processes/rdb-here.ts'
 
 /** The stable functions that may run on any copy. Add one only if no server's state shows in it. */
 const MAY_MOVE = [
@@ -113,16 +114,18 @@ describe.skipIf(postgresBin === null)('the functions of PostgreSQL', () => {
     return port
   }
 
-  const httpOf = (name: string) => async (sql: string) => {
-    const response = await fetch(`http://127.0.0.1:${nodes.get(name)!.httpPort}/api/v1/query`, {
-      method: 'POST',
-      headers: { 'Content-Type': 'application/json', Accept: 'text/csv' },
-      body: JSON.stringify({ database, sql }),
-    })
-    const text = await response.text()
-    expect(response.status, text).toBe(200)
-    return Number.parseInt(text.split('\n')[1] ?? '')
-  }
+  const httpOf =
+    (name: string, headers = {}) =>
+    async (sql: string) => {
+      const response = await fetch(`http://127.0.0.1:${nodes.get(name)!.httpPort}/api/v1/query`, {
+        method: 'POST',
+        headers: { 'Content-Type': 'application/json', Accept: 'text/csv', ...headers },
+        body: JSON.stringify({ database, sql }),
+      })
+      const text = await response.text()
+      expect(response.status, text).toBe(200)
+      return Number.parseInt(text.split('\n')[1] ?? '')
+    }
 
   beforeAll(async () => {
     primary = await TestServer.create(['autovacuum = off'])
@@ -164,6 +167,17 @@ describe.skipIf(postgresBin === null)('the functions of PostgreSQL', () => {
         }
       },
     )
+  })
+
+  it.each(['first', 'list'])('run at the primary for a read-only client of %s', async (name) => {
+    const rdb = (...args: string[]) => runRdbHere([...args, '--data-dir', join(folder, name)])
+    const token = (await rdb('tokens:add', 'feed', '--read-only')).stdout.trim()
+    onTestFinished(async () => void (await rdb('tokens:remove', 'feed')))
+    const ask = httpOf(name, { Authorization: `Bearer ${token}` })
+    for (let round = 0; round < 5; round++) {
+      await until('a read at the replica', async () => (await ask(PORT)) === replica.port)
+      expect(await ask(`${PORT}, pg_current_snapshot()::text`)).toBe(primary.port)
+    }
   })
 
   it('move a read-only transaction to the primary', async () => {
