@@ -6,7 +6,7 @@ import { POSITION, uncommittedPosition } from '../postgres-protocol/settings/mes
 import { textAt } from '../postgres-protocol/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES } from '../postgres-protocol/wire/message-splitter.ts'
 import { FrontendMessage } from '../postgres-protocol/wire/message-types.ts'
-import { splitAtSemicolons, withoutComments } from '../sql/statements.ts'
+import { firstWord, splitAtSemicolons } from '../sql/statements.ts'
 import { withText } from './client-batches.ts'
 import type { Exchange } from './exchange.ts'
 import { refusalOf } from './failures/report.ts'
@@ -14,7 +14,8 @@ import type { Request } from './request.ts'
 
 export const UNKNOWN_POSITION = '0/0/0/0'
 const COLUMN = `'::pg_catalog.text AS "${POSITION}"`
-const COMMITS_NOTHING = /^\s*(?:(?:begin|start|set|reset|show)\b|$)/i
+/** First words. An empty statement has none. */
+const COMMITS_NOTHING: ReadonlySet<string> = new Set(['BEGIN', 'START', 'SET', 'RESET', 'SHOW', ''])
 
 export function showsPosition(run: readonly string[] | null): boolean {
   return run?.some((sql) => sql.includes(UNKNOWN_POSITION + COLUMN)) === true
@@ -26,7 +27,7 @@ export async function withPosition(request: Request, exchange: Exchange): Promis
   const [{ messages }, { signal: _, ...terms }] = [request, request.terms]
   const statements = request.texts.run?.flatMap((sql) => splitAtSemicolons(sql, 'postgres')) ?? []
   const isAlone = statements.every(
-    (sql) => sql.includes(COLUMN) || COMMITS_NOTHING.test(withoutComments(sql, 'postgres')),
+    (sql) => sql.includes(COLUMN) || COMMITS_NOTHING.has(firstWord(sql, 'postgres')),
   )
   if (!translator.isQuiet && !translator.isBatchOpen) await exchange.untilAnswered()
   const isAfterOthers = translator.isBatchOpen && !sent.isPreparation

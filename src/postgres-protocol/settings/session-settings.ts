@@ -6,6 +6,7 @@ import type { RouteHints } from '../../sql/hints.ts'
 import type { RouteReport } from '../../query-protocol/wire/types.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import type { Login } from '../session.ts'
+import { isMeshName } from './mesh-names.ts'
 import {
   AFTER,
   MESH_PREFIX,
@@ -24,8 +25,9 @@ import {
   PARAMETERS,
   REPORTED,
 } from './parameters.ts'
+import type { ParameterText, SettingCall, SettingSelect } from './setting-calls.ts'
 import { SettingError } from './setting-error.ts'
-import { readSettingStatement, type SettingCall } from './setting-statement.ts'
+import { readSettingStatement, type SettingStatement, unreadAfter } from './setting-statement.ts'
 import { startSettings } from './start-settings.ts'
 import { dateStyle, readMs } from './value-forms.ts'
 import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
@@ -244,11 +246,47 @@ export class SessionSettings {
    * Answers a statement about settings. Returns null for any other, which goes to an engine.
    * @throws SettingError
    */
-  handle(sql: string): SettingAnswer | null {
-    const statement = readSettingStatement(sql)
-    switch (statement?.kind) {
-      case undefined:
-        return null
+  handle(sql: string, parameter?: ParameterText): SettingAnswer | null {
+    const statement = readSettingStatement(sql, parameter)
+    if (statement?.kind !== 'select' || isForSession(statement))
+      return statement && this.run(statement)
+    this.takeMeshCalls(statement.calls)
+    return null
+  }
+
+  /**
+   * Follows the calls that set `reedbase.…` in a query that an engine answers, where `set_config`
+   * accepts any name and value. Returns the error of a malformed position, or null.
+   */
+  takeMeshCalls(calls: readonly SettingCall[]): SettingError | null {
+    let refusal: SettingError | null = null
+    for (const { name, value, isLocal } of calls) {
+      if (value === undefined || !isMeshName(name)) continue
+      const error = this.setIfValid(name, value ?? '', isLocal)
+      if (name.toLowerCase() === AFTER) refusal ??= error
+    }
+    return refusal
+  }
+
+  /** Returns the error that `set` would throw, or null. */
+  setIfValid(name: string, value: string, isLocal = false): SettingError | null {
+    try {
+      this.set(name, value, isLocal)
+      return null
+    } catch (error) {
+      if (!(error instanceof SettingError)) throw error
+      return error
+    }
+  }
+
+  /** Returns null for a SHOW that only an engine can answer. @throws SettingError */
+  run(statement: SettingStatement): SettingAnswer | null {
+    switch (statement.kind) {
+      case 'unread-after':
+        throw unreadAfter()
+      case 'keep':
+        this.set(statement.name, this.get(statement.name), statement.isLocal)
+        return done('SET')
       case 'set':
         if (statement.value === null) this.#reset(statement.name, statement.isLocal)
         else this.set(statement.name, statement.value, statement.isLocal)
@@ -403,7 +441,7 @@ export class SessionSettings {
   }
 
   #parameter(name: string): Parameter {
-    if (name.toLowerCase().startsWith(MESH_PREFIX)) return meshParameterOf(name)
+    if (isMeshName(name)) return meshParameterOf(name)
     const found = parameterOf(name)
     if (found !== null) return found
     if (isPostgresSetting(name))
@@ -425,8 +463,7 @@ export class SessionSettings {
 
   /** Returns null for an unknown name, which DuckDB treats as a table name. */
   #show(name: string): SettingAnswer | null {
-    const isMesh = name.toLowerCase().startsWith(MESH_PREFIX)
-    if (!isMesh && (parameterOf(name) === null || this.#isMissing(name))) return null
+    if (!isMeshName(name) && (parameterOf(name) === null || this.#isMissing(name))) return null
     return { tag: 'SHOW', columns: [this.#parameter(name).name], rows: [[this.get(name)]] }
   }
 
@@ -458,6 +495,18 @@ export class SessionSettings {
 export interface TransactionModes {
   readonly isReadOnly?: boolean | undefined
   readonly isolation?: string | undefined
+}
+
+/**
+ * Whether the session answers the calls itself. With parameters or casts it leaves them to the
+ * engine, which refuses no name, unless they concern what the session must know.
+ */
+function isForSession({ calls, isLiteral }: SettingSelect): boolean {
+  const needed = calls
+    .filter(({ value }) => value !== undefined)
+    .map(({ name }) => name.toLowerCase())
+  if (isLiteral || needed.includes(AFTER) || needed.includes('search_path')) return true
+  return needed.length > 0 && calls.every(({ name }) => isMeshName(name))
 }
 
 function done(tag: string): SettingAnswer {

@@ -16,21 +16,16 @@ import { MessageWriter } from '../../postgres-protocol/wire/message-writer.ts'
 import { laterPosition } from '../../query-protocol/core/position.ts'
 import { findHintComments } from '../../sql/hint-comments.ts'
 import { namesLevel, type RouteHints } from '../../sql/hints.ts'
-import { splitAtSemicolons, withoutComments } from '../../sql/statements.ts'
+import { splitAtSemicolons } from '../../sql/statements.ts'
 import { endsBatch, lastTypeIn, withText } from '../client-batches.ts'
 import { HINT_IN_BLOCK, HINTED_PORTAL } from '../failures/server-errors.ts'
 import { type Lookups, type Wishes, withAfter } from '../request.ts'
 import type { StatementRuns } from '../statement-runs.ts'
+import { batchStepOf } from './batch-steps.ts'
 import { hasSameLevel, stricter } from './levels.ts'
 import { applyStatement, raise, shownIn } from './mesh-statements.ts'
 
 type Hints = Partial<RouteHints>
-
-const BEGINS = /^\s*(?:begin|start)\b/i
-const ENDS = /^\s*(?:commit|end|rollback|abort)\b/i
-const CHAINS = /\band\s+chain\b/i
-const TO_SAVEPOINT = /^\s*rollback\s+(?:\w+\s+)?to\b/i
-const READS_NO_DATA = /^\s*(?:(?:set|reset|show|discard|savepoint|release)\b|$)/i
 
 export interface OpenTransaction {
   readonly wishes: Wishes
@@ -170,11 +165,11 @@ export class BatchReading {
     const { settings } = this.#deps
     const { hints, values } = settings
     const sent = applyStatement(sql, settings, bind, (error) => (this.refusal = error))
-    const words = sent === null ? withoutComments(sql, 'postgres') : ''
-    if (BEGINS.test(words)) this.#begin(comment)
-    else if (TO_SAVEPOINT.test(words)) this.#meetIfChanged(hints, this.#hintsBefore)
-    else if (ENDS.test(words)) this.#end(CHAINS.test(words))
-    else if (!READS_NO_DATA.test(words)) this.#readData(comment)
+    const step = sent === null ? batchStepOf(sql) : 'no-data'
+    if (step === 'begin') this.#begin(comment)
+    else if (step === 'to-savepoint') this.#meetIfChanged(hints, this.#hintsBefore)
+    else if (step === 'end' || step === 'chain') this.#end(step === 'chain')
+    else if (step === 'data') this.#readData(comment)
     else if (this.#block === 'open') this.#meetIfChanged(hints, settings.hints)
     this.#after = laterPosition(this.#after, settings.after)
     const { session, local } = settings.values

@@ -4,24 +4,22 @@
  * that raises the error, so that all responses stay in order. SET is unchanged: servers accept any
  * name with a dot.
  */
-import {
-  setsAfter,
-  unreadAfter,
-  withPlainValues,
-} from '../../postgres-protocol/settings/after-calls.ts'
-import { AFTER, MESH_PREFIX } from '../../postgres-protocol/settings/mesh-settings.ts'
+import { isMeshName } from '../../postgres-protocol/settings/mesh-names.ts'
 import type { SessionSettings } from '../../postgres-protocol/settings/session-settings.ts'
 import { SettingError } from '../../postgres-protocol/settings/setting-error.ts'
-import { readSettingStatement } from '../../postgres-protocol/settings/setting-statement.ts'
+import {
+  readMeshStatement,
+  type SettingStatement,
+  unreadAfter,
+} from '../../postgres-protocol/settings/setting-statement.ts'
 import { parameterAt } from '../../postgres-protocol/wire/message-fields.ts'
-import { sqlString } from '../../sql/quoting.ts'
-import { withoutComments } from '../../sql/statements.ts'
+import { SqlLexer } from '../../sql/lexer.ts'
+import { nameValue } from '../../sql/quoting.ts'
 import { quote } from '../state/session-state.ts'
 
-const STATEMENT = /^\s*(?:set|show|reset)\s+(?:session\s+|local\s+)?reedbase\./i
-const RESET = /^\s*(?:reset|discard)\s+all\b/i
-const CALL = /^\s*select\s+(?:pg_catalog\.)?set_config\s*\(/i
-const SHOWN = /^ SELECT E'[^']*'::pg_catalog\.text AS "(reedbase\.\w+)"(?=;|$)/
+/** The text around the value in the SELECT that stands for a SHOW. */
+const BEFORE_VALUE = ' SELECT '
+const AFTER_VALUE = '::pg_catalog.text AS '
 
 /**
  * Applies one statement about `reedbase.…`, and returns its text for the server; null for any other
@@ -34,59 +32,49 @@ export function applyStatement(
   bind?: Buffer,
   refuse?: (error: SettingError) => void,
 ): string | null {
-  const words = withoutComments(sql, 'postgres')
-  if (STATEMENT.test(words)) return applyCommand(sql, settings)
-  if (CALL.test(words) || setsAfter(words))
-    return applyCalls(words, settings, bind, refuse) ? sql : null
-  if (!RESET.test(words)) return null
-  settings.resetAll()
-  return sql
-}
-
-/** Returns the present text for a SHOW that was rewritten when it was prepared; otherwise null. */
-export function shownIn(prepared: string, settings: SessionSettings): string | null {
-  const [shown, name] = SHOWN.exec(prepared) ?? []
-  if (shown === undefined) return null
-  return applyCommand(`SHOW ${name}`, settings) + prepared.slice(shown.length)
-}
-
-function applyCommand(sql: string, settings: SessionSettings): string {
   try {
-    const answer = settings.handle(sql)
-    const value = answer?.rows[0]?.[0]
-    // SET and RESET have no rows.
-    if (value === undefined || value === null) return sql
-    return ` SELECT ${quote(value)}::pg_catalog.text AS "${answer?.columns[0]}"`
+    const statement = readMeshStatement(sql, bind && ((index) => parameterText(bind, index)))
+    if (statement === null) return null
+    if (statement.kind === 'unread-after') {
+      if (!statement.isLeftToServer) refuse?.(unreadAfter())
+      return null
+    }
+    if (statement.kind !== 'select') return runCommand(statement, settings) ?? sql
+    const refusal = settings.takeMeshCalls(statement.calls)
+    if (refusal !== null) refuse?.(refusal)
+    return statement.calls.some(({ value }) => value !== undefined) ? sql : null
   } catch (error) {
     if (!(error instanceof SettingError)) throw error
     return raise(error)
   }
 }
 
-/** Returns false unless the query has nothing but calls with constants or parameters. */
-function applyCalls(
-  sql: string,
-  settings: SessionSettings,
-  bind?: Buffer,
-  refuse?: (error: SettingError) => void,
-): boolean {
-  const withValues = sql.replace(/\$(\d+)(?:::\w+)?/g, (written, number: string) => {
-    const value = bind && parameterAt(bind, Number(number) - 1)?.bytes.toString()
-    if (value === undefined) return bind === undefined ? written : 'NULL'
-    return sqlString(value === '\x01' ? 'true' : value)
-  })
-  const isAfter = setsAfter(withValues)
-  const statement = readSettingStatement(isAfter ? withPlainValues(withValues) : withValues)
-  if (statement?.kind !== 'select') {
-    if (isAfter) refuse?.(unreadAfter())
-    return false
-  }
-  for (const { name, value, isLocal } of statement.calls) {
-    if (value === undefined || !name.toLowerCase().startsWith(MESH_PREFIX)) continue
-    const error = setIfValid(settings, name, value ?? '', isLocal)
-    if (error !== null && name.toLowerCase() === AFTER) refuse?.(error)
-  }
-  return true
+/** Returns the present text for a SHOW that was rewritten when it was prepared; otherwise null. */
+export function shownIn(prepared: string, settings: SessionSettings): string | null {
+  if (!prepared.startsWith(`${BEFORE_VALUE}E'`)) return null
+  const lexer = new SqlLexer(prepared, 'postgres')
+  lexer.end = BEFORE_VALUE.length
+  lexer.next()
+  if (!prepared.startsWith(AFTER_VALUE, lexer.end)) return null
+  lexer.end += AFTER_VALUE.length
+  if (lexer.next() !== 'name' || !isMeshName(nameValue(lexer.text))) return null
+  const rest = prepared.slice(lexer.end)
+  if (rest !== '' && !rest.startsWith(';')) return null
+  return `${applyStatement(`SHOW ${lexer.text}`, settings)}${rest}`
+}
+
+/** Returns the SELECT for a SHOW, and null for SET and RESET. @throws SettingError */
+function runCommand(statement: SettingStatement, settings: SessionSettings): string | null {
+  const answer = settings.run(statement)
+  const value = answer?.rows[0]?.[0]
+  if (value === undefined || value === null) return null
+  return `${BEFORE_VALUE}${quote(value)}${AFTER_VALUE}"${answer?.columns[0]}"`
+}
+
+function parameterText(bind: Buffer, index: number): string | null {
+  const text = parameterAt(bind, index)?.bytes.toString() ?? null
+  // A boolean in binary format is one byte.
+  return text === '\x01' ? 'true' : text
 }
 
 /**
@@ -97,27 +85,11 @@ export function adoptMeshSettings(
   reported: ReadonlyMap<string, string>,
   settings: SessionSettings,
 ): void {
-  const own = [...reported].filter(([name]) => name.startsWith(MESH_PREFIX))
+  const own = [...reported].filter(([name]) => isMeshName(name))
   // At the server, RESET also leaves an empty value.
   const set = own.filter(([name, value]) => value !== '' || settings.isEmpty(name))
   settings.resetAll()
-  for (const [name, value] of set) setIfValid(settings, name, value, false)
-}
-
-/** `set_config` accepts any name and value. SET has reported its own mistakes. */
-function setIfValid(
-  settings: SessionSettings,
-  name: string,
-  value: string,
-  isLocal: boolean,
-): SettingError | null {
-  try {
-    settings.set(name, value, isLocal)
-    return null
-  } catch (error) {
-    if (!(error instanceof SettingError)) throw error
-    return error
-  }
+  for (const [name, value] of set) settings.setIfValid(name, value)
 }
 
 /** Returns a statement that fails with this error. */

@@ -20,13 +20,9 @@ import type { StatementRuns } from '../statement-runs.ts'
 import { BatchReading, type OpenTransaction } from './batch-reading.ts'
 import { stricter } from './levels.ts'
 import { adoptMeshSettings } from './mesh-statements.ts'
+import { hasMarks, MARKS, MAY_MATTER } from './request-marks.ts'
 import type { Routes } from './routes.ts'
 
-const MARKS = /\/\*\+|reedbase\.|pg_(?:cancel|terminate)_backend/i
-/** Longer messages are searched as bytes, which needs no copy. */
-const DECODED_BYTES_MAX = 16 << 10
-/** Texts that matter once a setting or a hint is in force. */
-const MAY_MATTER = /\/\*\+|reedbase\.|_backend\b|\b(?:reset|discard|commit|end|rollback|abort)\b/i
 const HINTED_MAX = 1_000
 
 export interface RequestReaderDeps extends Pick<Lookups, 'textOf'> {
@@ -165,9 +161,4 @@ export class RequestReader {
     const known = [this.#terms.wishes, this.#prepared].find((one) => isDeepStrictEqual(one, wishes))
     this.#terms = { wishes: known ?? wishes }
   }
-}
-
-function hasMarks(messages: Buffer): boolean {
-  if (messages.length <= DECODED_BYTES_MAX) return MARKS.test(messages.toString('latin1'))
-  return messages.includes('/*+') || messages.includes(MESH_PREFIX)
 }

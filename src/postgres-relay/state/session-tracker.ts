@@ -18,6 +18,7 @@ import {
 } from '../../engines/postgres/statements/stored-code.ts'
 import { keptByPooler } from '../pooler/carried-settings.ts'
 import type { ClientStatements } from './client-statements.ts'
+import { MESH_NAMES } from './mesh-changes.ts'
 import {
   lastvalAnswer,
   lastvalQuery,
@@ -215,7 +216,9 @@ export class SessionTracker {
 
   stateQuery(link: LinkState): string {
     const { map, stateVersion } = this.#code
-    const names = new Set([...this.#settingNames, ...(map?.settingNames ?? [])])
+    // A setting of unknown name may be one of the mesh, which must stay in force.
+    const hidden = this.#hasHiddenSetting ? MESH_NAMES : []
+    const names = new Set([...this.#settingNames, ...(map?.settingNames ?? []), ...hidden])
     return stateQuery(names, stateVersion, serverVersionOf(link))
   }
 

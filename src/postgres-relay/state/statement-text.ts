@@ -11,6 +11,7 @@ import { dependsOnStringSetting, SqlLexer } from '../../sql/lexer.ts'
 import { nameValue } from '../../sql/quoting.ts'
 import { perShape, shapeOf } from '../../sql/postgres-shape.ts'
 import { withoutComments } from '../../sql/statements.ts'
+import { meshChangesIn } from './mesh-changes.ts'
 
 export interface TextMarks {
   /** Names as `namesIn` returns them. Any may be a function, a view or a table with triggers. */
@@ -170,8 +171,16 @@ function markStatement(
     marks.settingNames = [...marks.settingNames, ...settingsIn(sql).names]
     return
   }
-  if (SETS.test(sql)) markSettings(marks, withoutComments(sql, 'postgres'))
-  if (command === 'set') markSet(marks, withoutComments(sql, 'postgres'))
+  const changes = meshChangesIn(sql)
+  if (changes !== null) {
+    const lasting = changes.filter(({ isLocal }) => !isLocal).map(({ name }) => name.toLowerCase())
+    marks.hasLocalSet ||= command === 'set' && lasting.length === 0
+    marks.changesState ||= lasting.length > 0
+    marks.settingNames = [...new Set([...marks.settingNames, ...lasting])]
+  } else {
+    if (SETS.test(sql)) markSettings(marks, withoutComments(sql, 'postgres'))
+    if (command === 'set') markSet(marks, withoutComments(sql, 'postgres'))
+  }
   const isDefault = command === 'set' && (words.at(-1) === 'default' || words.at(-1) === 'local')
   if (isDefault || RESETS.has(command)) marks.mayReset = true
   if (RESETS.has(command) && second === 'all') marks.resetsAll = true

@@ -9,6 +9,7 @@ import { createNode, type OperatedNode } from '../../../src/index.ts'
 import { freePort } from '../../support/processes/free-port.ts'
 import { until } from '../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
+import { nameSpellings, setSpellings } from '../../support/setting-spellings.ts'
 
 const RAISE = 'UPDATE counter SET n = n + 1 RETURNING n'
 const SET = "SELECT set_config('reedbase.after', $1, $2)"
@@ -33,21 +34,20 @@ describe.each(postgresBin === null ? ['DuckDB'] : ['DuckDB', 'PostgreSQL'])('on 
     nodes.push(await createNode({ ...own, postgres: { listen: `127.0.0.1:${port}` }, ...options }))
   }
 
-  async function connect(at: number, options = '') {
-    const client = new pg.Client({
-      host: '127.0.0.1',
-      port: ports[at]!,
-      database: 'shop',
-      user: 'mesh',
-      options,
-    })
+  function connect(at: number, options = '') {
+    return open({ host: '127.0.0.1', port: ports[at]!, database: 'shop', user: 'mesh', options })
+  }
+
+  async function open(target: string | pg.ClientConfig) {
+    const client = new pg.Client(target)
     await client.on('error', () => undefined).connect()
     onTestFinished(() => client.end())
-    return async (query: string | pg.QueryConfig, ...values: unknown[]) => {
+    const ask = async (query: string | pg.QueryConfig, ...values: unknown[]) => {
       const config = typeof query === 'string' ? { text: query, values } : query
       return [await client.query<unknown[]>({ ...config, rowMode: 'array' })].flat().at(-1)
         ?.rows[0]?.[0]
     }
+    return Object.assign(ask, { end: () => client.end() })
   }
 
   beforeAll(async () => {
@@ -125,6 +125,47 @@ describe.each(postgresBin === null ? ['DuckDB'] : ['DuckDB', 'PostgreSQL'])('on 
       expect(await read(reader, (await writer(show)) as string)).toBe(count)
     }
   })
+
+  it.each([true, false])(
+    'a read sees the write after each spelling (local: %s)',
+    async (isLocal) => {
+      const writer = await connect(0)
+      for (const at of setSpellings('after', '0', isLocal).keys()) {
+        const reader = await connect(1, '-c reedbase.consistency=eventual')
+        await reader(READ)
+        const count = await writer(RAISE)
+        const position = (await writer('SHOW reedbase.position')) as string
+        const [sql, ...values] = setSpellings('after', position, isLocal)[at]!
+        if (isLocal) await reader('BEGIN READ ONLY')
+        await reader(sql, ...values)
+        const seen = [await reader(READ), await reader('SHOW reedbase.after')]
+        expect.soft(seen, sql.slice(-100)).toEqual([count, position])
+        await reader.end()
+      }
+    },
+  )
+
+  it.each([true, false])(
+    'each spelling means what it does at a server (local: %s)',
+    async (isLocal) => {
+      const names = nameSpellings('consistency')
+      const asks = [() => connect(1), ...servers.slice(0, 1).map((one) => () => open(one.url()))]
+      for (const [at, [sql, ...values]] of setSpellings('consistency', 'node', isLocal).entries())
+        for (const start of asks) {
+          const [ask, name] = [await start(), names[at % names.length]!]
+          await ask('BEGIN')
+          await ask(sql, ...values)
+          const seen = [await ask(`SHOW${name}`)]
+          await ask('COMMIT')
+          await ask(READ)
+          seen.push(await ask(`SHOW${name}`))
+          await ask(`RESET${name}`)
+          seen.push(await ask('SHOW reedbase.consistency'))
+          expect.soft(seen, sql.slice(-100)).toEqual(['node', isLocal ? '' : 'node', ''])
+          await ask.end()
+        }
+    },
+  )
 
   it('keeps a position that was set for one statement', async () => {
     const [writer, reader] = [await connect(0), await connect(1)]

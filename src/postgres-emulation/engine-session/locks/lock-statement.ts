@@ -70,7 +70,8 @@ export function splitSettings(sql: string): { settingSql: string; sql: string } 
   if (first?.text !== 'with' || as?.text !== 'as' || opening?.text !== '(') return null
   if (closing === undefined || from?.text !== 'from' || source?.text !== name?.text) return null
   const settingSql = sql.slice(opening.end, closing.start)
-  if (readSettingStatement(settingSql)?.kind !== 'select') return null
+  const setting = readSettingStatement(settingSql)
+  if (setting?.kind !== 'select' || !setting.isLiteral) return null
   return { settingSql, sql: ' '.repeat(closing.end) + sql.slice(closing.end, from.start) }
 }
 

@@ -1,12 +1,5 @@
 /** Describes and runs portals, of queries and of commands that the session answers itself. */
-import { replaceParameters } from '../../../sql/parameters.ts'
-import { sqlString } from '../../../sql/quoting.ts'
 import type { RowColumn } from '../../../postgres-protocol/wire/server-messages.ts'
-import {
-  setsAfter,
-  unreadAfter,
-  withPlainValues,
-} from '../../../postgres-protocol/settings/after-calls.ts'
 import { AFTER } from '../../../postgres-protocol/settings/mesh-settings.ts'
 import type { SettingAnswer } from '../../../postgres-protocol/settings/session-settings.ts'
 import type { QueryCommand } from '../statements/commands.ts'
@@ -109,22 +102,15 @@ function settingAnswer(state: SessionState, portal: Portal): SettingAnswer | nul
   if (portal.answer !== undefined) return portal.answer
   const { sql, command } = portal.prepared.statement as NonNullable<typeof portal.statement>
   const mayBe = command.kind === 'setting' || (command.kind === 'query' && !command.mayWrite)
-  const written = mayBe ? withPathValues(sql, portal) : ''
-  const isAfter = setsAfter(written)
-  portal.answer = mayBe ? state.settings.handle(isAfter ? withPlainValues(written) : written) : null
-  if (isAfter && portal.answer === null) throw unreadAfter()
+  const parameter = (index: number): string | null | undefined => textOf(portal.parameters[index])
+  portal.answer = mayBe ? state.settings.handle(sql, parameter) : null
   return portal.answer
 }
 
-/** Writes the parameters of `set_config('search_path', $1, false)` into the statement. */
-function withPathValues(sql: string, { parameters }: Portal): string {
-  if (parameters.length === 0 || !/set_config/i.test(sql)) return sql
-  const written = replaceParameters(sql, 'duckdb', (number) => {
-    const value = parameters[Number(number) - 1]
-    if (value === null) return 'NULL'
-    return typeof value === 'string' || typeof value === 'boolean' ? sqlString(String(value)) : '?'
-  })
-  return /'(?:search_path|reedbase\.after)'/i.test(written) ? written : sql
+/** Returns undefined for a value that is no argument of `set_config`. */
+function textOf(value: unknown): string | null | undefined {
+  if (value === null) return null
+  return typeof value === 'string' || typeof value === 'boolean' ? String(value) : undefined
 }
 
 function* sendAnswer(
