@@ -3,8 +3,8 @@ import { fold } from '../../sql/names.ts'
 import { MESH_PREFIX } from './mesh-settings.ts'
 
 /**
- * Matches every text in which `readMeshStatement` can find such a name, and few others, so that
- * ordinary statements need no lexer. It decides nothing else.
+ * Matches every text that shows, sets or resets such a name, and few others, so that
+ * ordinary statements need no lexer. Each read is tested, and a further word can triple the cost.
  */
 export const MESH_SPELLING = new RegExp(
   [
@@ -13,7 +13,7 @@ export const MESH_SPELLING = new RegExp(
     // Escapes can spell any name, also that of a function.
     'u&"',
     // A first argument with an escape, a comment or a continued string. Each call is scanned once.
-    String.raw`(?:set_config|current_setting)(?:(?!set_config|current_setting)[^,)\0])*?(?:\\|u&|--|/\*|'\s+')`,
+    String.raw`set_config(?:(?!set_config)[^,)\0])*?(?:\\|u&|--|/\*|'\s+')`,
   ].join('|'),
   'i',
 )

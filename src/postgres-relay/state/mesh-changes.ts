@@ -1,4 +1,4 @@
-/** Finds the `reedbase.…` settings that a text changes, whose values the server is then asked for. */
+/** Finds the `reedbase.…` settings that a text changes, so that the server is asked for them. */
 import { MESH_SPELLING } from '../../postgres-protocol/settings/mesh-names.ts'
 import { meshParameters } from '../../postgres-protocol/settings/mesh-settings.ts'
 import { SettingError } from '../../postgres-protocol/settings/setting-error.ts'

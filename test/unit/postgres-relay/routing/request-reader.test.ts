@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { RequestReader } from '../../../../src/postgres-relay/routing/request-reader.ts'
 import type { RouteHints } from '../../../../src/sql/hints.ts'
 import { client } from '../../../support/postgres-messages.ts'
+import { setSpellings } from '../../../support/setting-spellings.ts'
 
 function open(options = '', isReadOnly = false) {
   const consistencyOf = ({ consistency, maxStalenessMs }: Partial<RouteHints>) =>
@@ -45,6 +46,13 @@ describe("statements about the mesh's settings, for a server that does not know 
     expect(send(client.query('SELECT 1')).hints).toEqual({ maxStalenessMs: 5_000 })
     expect(send(client.query('discard all')).sql).toBe('discard all')
     expect(send(client.query('SELECT 1')).hints).toEqual({})
+  })
+
+  it.each([0, 20_000])('are found in each spelling, after %i other characters', (length) => {
+    for (const [sql, ...values] of setSpellings('consistency', 'strong', true)) {
+      const { hints } = open()(run(' '.repeat(length)), run(sql, values), run('SELECT 1'))
+      expect(hints, sql).toEqual({ consistency: 'strong' })
+    }
   })
 
   it('leave all other messages as they are', () => {
