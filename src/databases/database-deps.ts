@@ -48,6 +48,8 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
     database: string,
     question: CommitQuestion,
   ) => Promise<Commits | null>
+  /** Puts another question to a peer's copy. Null without an answer. Never rejects. */
+  readonly askAbout?: (peerId: string, database: string, about: string) => Promise<string | null>
   readonly tunnels: Pick<Tunnels, 'take'>
   /** Whether the node has the entry `*`, and so may open a database after its start. */
   readonly discovers?: boolean

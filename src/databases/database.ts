@@ -91,6 +91,8 @@ export class Database {
       ...deps,
       copies: this,
       hasRestarted: () => this.#hasRestarted,
+      primaryCopy: () => this.questions.primaryCopy(),
+      nearestReplica: () => this.copyAt(this.nearestCopy(({ isPrimary }) => !isPrimary) ?? ''),
       local: () => this.#local,
       primary: () => this.primary,
       isPrimaryUp: () => this.questions.answering() !== undefined,
@@ -177,6 +179,21 @@ export class Database {
   copyAt(peerId: string): Copy | null {
     if (peerId === this.#deps.self.peerId) return this.#local
     return this.listedAt(peerId) ?? this.#servers.leavingAt(peerId) ?? this.#atPeer(peerId)
+  }
+
+  /** The place of the nearest copy that answers, and fits. */
+  nearestCopy(fits: (copy: Copy) => boolean = () => true): string | undefined {
+    const distanceMs = (id: string): number => this.copyAt(id)?.roundTripMs ?? Number.MAX_VALUE
+    return [
+      this.#deps.self.peerId,
+      ...this.listed.map(({ address }) => address),
+      ...this.candidates().map(({ peerId }) => peerId),
+    ]
+      .filter((id) => {
+        const copy = this.copyAt(id)
+        return copy?.ready === true && fits(copy) && !this.reads.silence.isSilent(id)
+      })
+      .sort((one, other) => distanceMs(one) - distanceMs(other))[0]
   }
 
   /** Like `copyAt`, for those who count each statement. It is worked out once in an epoch. */
@@ -478,11 +495,13 @@ export class Database {
 
   // The inputs, from `Databases`
 
-  /** Makes all that was worked out for this database void: routes, verdicts and levels. */
+  /** Makes all that was worked out for this database void: routes, levels and proofs. */
   raiseEpoch(): void {
     this.epoch++
     this.#listedPrimary = undefined
     this.#kinds.clear()
+    this.reads.handleEpoch()
+    for (const engine of this.postgresEngines) engine.forgetProofs?.()
   }
 
   /** Sets the local engine or the list of servers, or removes it. Call `settle` afterwards. */
@@ -505,7 +524,9 @@ export class Database {
   #follow({ engine: { failover }, postgres }: LocalCopy): void {
     failover?.followPosition((peerId) => this.questions.position(peerId))
     failover?.followWriter?.(() => this.hasWriter())
-    if (postgres !== null) postgres.askCommits = (question) => this.questions.commitsFor(question)
+    if (postgres === null) return
+    postgres.askCommits = (question) => this.questions.commitsFor(question)
+    postgres.lasting = (position) => this.reads.standbys.lasting(position)
   }
 
   /** Reads the state of the local copy, and tells its server whether it may write. */

@@ -11,21 +11,14 @@ import { Databases, type DatabasesDeps } from './databases.ts'
 import type { Engines } from './local/open-engines.ts'
 import type { DatabasesOptions } from './options.ts'
 import type { TunnelsPlane } from './tunnels/open-tunnels.ts'
+import { answerAbout } from './writer/position-answers.ts'
 import { PositionRequests } from './writer/position-requests.ts'
 import { loadPrimaryMemories, savePrimaryMemories } from './writer/primaries-file.ts'
 import {
-  COMMITTED,
   decodePositionRequest,
-  decodeCommitQuestion,
-  encodeCommits,
-  NEXT_TRANSACTION,
-  UNSENT,
-  NO_POSITION,
-  OVERDUE,
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
   POSITION_TYPE,
-  SHOWN,
   type PositionRequest,
 } from './writer/wire/position.ts'
 
@@ -81,6 +74,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     askInTime: (peerId, database) => positions.askInTime(peerId, database),
     askCommits: (peerId, database, question) => positions.askCommits(peerId, database, question),
     askReached: (peerId, database, position) => positions.askReached(peerId, database, position),
+    askAbout: (peerId, database, about) => positions.askAbout(peerId, database, about),
     announce: (offers) => membership.driver.updateSelf({ databases: offers }),
     announceListing: (listsServers) => membership.driver.updateSelf({ listsServers }),
     announcePromotions: (promotions) => membership.driver.updateSelf({ promotions }),
@@ -113,7 +107,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
   const respond = async (from: string, bytes: Uint8Array): Promise<Uint8Array> => {
     const request = decodePositionRequest(bytes)
     if (request === null) return Buffer.of()
-    const position = await answer(databases, request)
+    const position = await answerAbout(databases.get(request.database), request.about)
     count(from, request, position.length)
     return Buffer.from(position)
   }
@@ -125,20 +119,4 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
   )
   databases.start()
   return databases
-}
-
-async function answer(databases: Databases, request: PositionRequest): Promise<string> {
-  const { about } = request
-  const database = databases.get(request.database)
-  if (about === null) return (await database.local?.engine.failover?.position()) ?? ''
-  if (about === NEXT_TRANSACTION)
-    return (await database.local?.engine.failover?.nextTransaction?.()) ?? NO_POSITION
-  const { positions } = database.reads
-  if (about === SHOWN)
-    return (await positions.shownHere()) ?? (positions.isOverdueHere ? OVERDUE : NO_POSITION)
-  if (about === COMMITTED) return (await positions.committedHere()) ?? NO_POSITION
-  const question = decodeCommitQuestion(about)
-  if (question !== null) return encodeCommits((await database.local?.commitsFor(question)) ?? null)
-  const hasReached = await database.local?.reaches(about)
-  return hasReached === true ? about : hasReached === null ? UNSENT : NO_POSITION
 }

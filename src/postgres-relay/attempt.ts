@@ -4,13 +4,16 @@
  * and throw a MeshError that fails the request. After a setback, the request gets a new attempt.
  */
 import { waitAtMost } from '../base/time/clock.ts'
+import { exempt, type Permit } from '../databases/copies/gate.ts'
 import { cancelledError } from '../engines/engine-errors.ts'
+import type { ServerLink } from '../engines/postgres/links/server-link.ts'
 import type { StatementKind } from '../engines/postgres/statements/statement-kinds.ts'
 import type { WorkerStatements } from '../engines/postgres/statements/worker-statements.ts'
 import type { ReportFields } from '../postgres-protocol/wire/server-messages.ts'
-import { isolationQuestion, isReadCommittedOn } from './blocks/default-isolation.ts'
+import { isolationQuestion, isReadCommittedOn, READ_COMMITTED } from './blocks/default-isolation.ts'
 import { TIME_CHANGED } from './blocks/kept-time.ts'
 import type { Exchange } from './exchange.ts'
+import { exemptionOf } from './exemptions.ts'
 import { isCancellable } from './failures/cancelled-batch.ts'
 import {
   BEGUN_ON_WORKER,
@@ -30,7 +33,6 @@ import type { Request } from './request.ts'
 import type { Need } from './routing/routes.ts'
 import type { Question } from './state/session-tracker.ts'
 import type { Kinds } from './statement-access.ts'
-import { newTransaction, type Transaction } from './transaction.ts'
 import { failedBy } from './signals.ts'
 import type { Waits } from './waits.ts'
 
@@ -52,6 +54,10 @@ export class Attempt {
   #isWarm: boolean
   /** Set once the replica of its block has not caught up. */
   #isBehind = false
+  /** The permit that the gate has given, and the connection that it holds for. */
+  #issued: { readonly permit: Permit; readonly link: ServerLink | null } | null = null
+  /** Whether the server has said that its block takes a snapshot for each statement. */
+  #isReadCommitted = false
 
   constructor(request: Request, exchange: Exchange, waits: Waits, hasWaited: boolean) {
     this.request = request
@@ -68,9 +74,49 @@ export class Attempt {
     return this.#waits.isCancelled && isCancellable(this.request.messages)
   }
 
+  get permit(): Permit | null {
+    const checked = this.#checked
+    if (checked !== null) return checked
+    const why = this.#exemption
+    if (why === null || why === 'if-read-committed') return null
+    return exempt(this.#exchange.routes.consistency.peerId, why)
+  }
+
+  /** A session looks at its replica before a setting, and before a block unless it is warm. */
   get isFresh(): boolean {
-    const { consistency } = this.#exchange.routes
-    return consistency.isConfirmed() || (this.#isWarm && this.#onlySteps(this.request))
+    if (this.#checked !== null) return true
+    const isExcused = this.#asked === 'server' || (this.#isWarm && this.#onlySteps(this.request))
+    return isExcused && this.permit !== null
+  }
+
+  get #checked(): Permit | null {
+    const { backend, routes, translator } = this.#exchange
+    if (this.#issued?.link === backend.link) return this.#issued.permit
+    // The server itself has said that it is no standby, and a transaction stays where it began.
+    if (!backend.isOnReplica && !this.beginsTransaction && !translator.isIdle)
+      return exempt(routes.consistency.peerId, 'primary')
+    return this.#keep(routes.consistency.permit(), backend.link)
+  }
+
+  #keep(permit: Permit | null, link: ServerLink | null): Permit | null {
+    this.#issued = permit && { permit, link }
+    return permit
+  }
+
+  get #exemption(): ReturnType<typeof exemptionOf> {
+    const { translator, backend, current } = this.#exchange
+    const batch = this.request.withMessages(this.#exchange.portionOf(this.request.messages))
+    const { snapshots } = backend.block
+    // A block that may write is at a replica only with READ COMMITTED.
+    const isKnown = this.#isReadCommitted || current.transaction.movable === 'may-write'
+    return exemptionOf(
+      { named: batch.kindsOf(batch.texts.named), run: batch.runKinds },
+      {
+        isOpen: !translator.isIdle,
+        hasSnapshot: snapshots === 'none' && translator.isInTransaction && translator.isQuiet,
+        isReadCommitted: isKnown && snapshots === 'each',
+      },
+    )
   }
 
   /** Whether `prepare` would have nothing to do. */
@@ -79,22 +125,25 @@ export class Attempt {
     const { backend, translator, current } = exchange
     if (!this.#isWarm || exchange.isBusy() || translator.setUpError !== null) return false
     if (exchange.delivery.block !== null || current.transaction.keptTime !== null) return false
+    if (this.#isInDoubt || exchange.routes.consistency.hasComeBack) return false
     if (backend.isPinned && this.#refusalToStay !== null) return false
     return !this.#mustAskIsolation && !this.#mustAwaitReset && this.#codeQuestion === null
   }
 
-  classify(): Promise<void> | void {
+  classify(hasTaken = false): Promise<void> | void {
     const { translator, delivery, backend, routes, current, traits } = this.#exchange
     const { request } = this
     const { wishes, refusal } = request.terms
-    const isNewAfter = wishes.after !== undefined && routes.consistency.isNewAfter(wishes.after)
-    if (isNewAfter || refusal !== undefined) return this.#takeAfter()
     const begins = translator.isIdle && !delivery.isBlockMoving
+    const { positions } = routes.consistency
+    const isNewAfter =
+      wishes.after !== undefined && positions.isNew(wishes.after, begins && !hasTaken)
+    if (isNewAfter || refusal !== undefined) return this.#takeAfter()
     this.beginsTransaction = begins
     if (begins && delivery.refusal === null) {
-      current.transaction = newTransaction(wishes)
+      current.begin(wishes)
       routes.handleBegin(() => request.texts.named, true)
-    } else if (wishes !== current.transaction.wishes) this.#change({ wishes })
+    } else if (wishes !== current.transaction.wishes) current.change({ wishes })
     if (delivery.refusal !== null) return this.#decide({ need: 'write' })
     if (!begins && this.#takesAnything) return this.#decide({ need: backend.need })
     if (begins && !routes.isSplit)
@@ -116,13 +165,13 @@ export class Attempt {
     this.#isWarm = false
     try {
       if (refusal !== undefined) throw refusalOf(refusal)
-      await exchange.routes.consistency.takeAfter(wishes.after as string)
+      await exchange.routes.consistency.positions.take(wishes.after as string, this.#waits.signal)
     } catch (error) {
       if (!exchange.translator.isInTransaction || request.firstBatch !== request) throw error
       this.request = failedBy(error, request, exchange)
       return this.#decide({ need: exchange.backend.need })
     }
-    await this.classify()
+    await this.classify(true)
   }
 
   /** A transaction on a replica or a worker is classified even after a split has ended. */
@@ -161,17 +210,12 @@ export class Attempt {
   }
 
   #decide({ need, changes }: Verdict): void {
-    const { backend, delivery, traits } = this.#exchange
+    const { backend, delivery, traits, current } = this.#exchange
     this.#asked = need
     this.#isWarm &&= need === backend.need
-    if (changes !== undefined) this.#change(changes)
+    if (changes !== undefined) current.change(changes)
     if (changes?.reason === 'writing-session') traits.habit.handleBegunAtPrimary()
     if (delivery.doubt !== null && need === 'write') throw new ServerRefusal(delivery.doubt)
-  }
-
-  #change(changes: Partial<Transaction>): void {
-    const { current } = this.#exchange
-    current.transaction = { ...current.transaction, ...changes }
   }
 
   get #mayWrite(): boolean {
@@ -196,27 +240,37 @@ export class Attempt {
 
   async catchUp(): Promise<boolean> {
     const { translator, backend, routes, current } = this.#exchange
-    const [{ consistency, statements }, { link, block }] = [routes, backend]
+    const [{ consistency, statements }, { link }] = [routes, backend]
     const batch = this.request.firstBatch
-    // A statement that is only prepared needs its tables, too.
-    const texts = batch.texts.run?.length === 0 ? batch.texts.named : batch.texts.run
-    const kinds = batch.kindsOf(texts) ?? (await statements.find(texts))
-    if (this.#mayWrite ? this.#onlySteps(batch) : !block.takesSnapshot(kinds)) return true
+    if (batch.kindsOf(batch.texts.named) === null) await statements.find(batch.texts.named)
+    if (this.#exemption === 'if-read-committed') await this.#askIsolation()
+    if (backend.link !== link || this.permit !== null) return true
     const canMove =
       translator.isInTransaction && translator.isQuiet && this.#canMove(batch.runKinds)
-    const isFresh =
+    const permit =
       canMove && (current.transaction.movable !== null || consistency.isLagging())
-        ? await new Promise<boolean>((resolve) => consistency.confirm(resolve))
+        ? await new Promise<Permit | null>((resolve) => consistency.confirm(resolve))
         : await consistency.catchUp({
             signal: this.#waits.signal,
             ...(canMove && { withinMs: MOVE_BLOCK_AFTER_MS }),
           })
-    if (isFresh || backend.link !== link) return true
+    if (this.#keep(permit, link) !== null || backend.link !== link) return true
     if (this.#waits.isCancelled) throw cancelledError()
     if (!canMove) throw new ServerRefusal(REPLICA_BEHIND)
-    this.#change({ reason: 'replica-behind' })
+    current.change({ reason: 'replica-behind' })
     this.#isBehind = true
     return false
+  }
+
+  /** SHOW takes no snapshot. Outside a block it gives the isolation of the next one. */
+  async #askIsolation(): Promise<void> {
+    const { translator, backend } = this.#exchange
+    if (!translator.isQuiet || translator.isFailed || (backend.isShared && translator.isIdle))
+      return
+    const finish = (value: string | null): void => {
+      this.#isReadCommitted = value === READ_COMMITTED
+    }
+    await this.#exchange.ask({ sql: 'SHOW transaction_isolation', finish })
   }
 
   #canMove(next: Kinds): boolean {
@@ -262,27 +316,31 @@ export class Attempt {
   async confirm(): Promise<boolean> {
     const { runs, backend } = this.#exchange
     runs.setWaiting(backend.link?.isWanted === true)
-    const isFresh = await new Promise<boolean>((resolve) => this.#exchange.confirm(resolve))
+    const { link } = backend
+    const permit = await new Promise<Permit | null>((resolve) => this.#exchange.confirm(resolve))
     runs.setWaiting(false)
-    return isFresh
+    return this.#keep(permit, link) !== null
   }
 
   leave(): Promise<void> {
     this.#isWarm = false
+    this.#issued = null
     return this.#exchange.leave()
   }
 
   takeAgain(): boolean {
     const exchange = this.#exchange
+    this.#issued = null
     if (!exchange.backend.takeAgain(this.#need)) return false
     this.#isWarm &&= exchange.translator.isReady
     if (this.#isWarm) exchange.reportSettings()
     return true
   }
 
-  acquire(): Promise<void> {
+  async acquire(): Promise<void> {
+    const { backend } = this.#exchange
     this.#isWarm = false
-    return this.#exchange.backend.take(this.#need, this.#waits.signal)
+    this.#keep(await backend.take(this.#need, this.#waits.signal), backend.link)
   }
 
   /** Returns false if the request needs another connection after all. */
@@ -295,6 +353,8 @@ export class Attempt {
     if (backend.link === null) return false
     if (translator.setUpError !== null) return this.#handleSetUpError(translator.setUpError)
     if (!routes.hasGreeted) return true
+    if (this.#isInDoubt) await this.#judgePositions()
+    await routes.consistency.beforePrimary()
     if (translator.isIdle && !delivery.isBlockMoving) exchange.reportSettings()
     if (delivery.doubt !== null && !backend.isOnStandby) throw new ServerRefusal(delivery.doubt)
     if (this.#mustAskIsolation && !(await this.#checkIsolation())) return false
@@ -307,6 +367,17 @@ export class Attempt {
     if (delivery.block !== null && translator.isIdle) await this.#reopen(delivery.block)
     if (exchange.current.transaction.keptTime?.isOver === false) await this.#keepTime()
     return true
+  }
+
+  /** Whether a failover may have lost what a new transaction must see. */
+  get #isInDoubt(): boolean {
+    return this.beginsTransaction && this.#exchange.routes.consistency.isInDoubt
+  }
+
+  async #judgePositions(): Promise<void> {
+    await this.#exchange.routes.consistency.positions.judge(this.#waits.signal)
+    // A position that has survived is now one of the new timeline.
+    this.#issued = null
   }
 
   /** No placement checks a pinned session. */

@@ -4,6 +4,7 @@
  */
 import { assert } from '../base/core/assert.ts'
 import { pause } from '../base/time/clock.ts'
+import type { Permit } from '../databases/copies/gate.ts'
 import type { Unwatch } from '../databases/copies/silent-replicas.ts'
 import { cancelledError } from '../engines/engine-errors.ts'
 import {
@@ -19,7 +20,7 @@ import { TOO_MANY_PINS } from './failures/server-errors.ts'
 import type { RelayInspection } from './inspection.ts'
 import type { Listening } from './listening/listening.ts'
 import type { Translator } from './translation/translator.ts'
-import type { Need, Routes } from './routing/routes.ts'
+import type { Need, Routes, Taken } from './routing/routes.ts'
 import type { LeadingReset } from './state/leading-reset.ts'
 
 /** After a server has failed, a session waits this long for another one. */
@@ -87,13 +88,16 @@ export class Backend {
     return this.#deps.translator.pin ?? (this.link?.isForSession === true ? 'all its state' : null)
   }
 
-  /** Takes a connection and sets it up. After a failure it waits for a server. @throws MeshError */
-  async take(need: Need, signal: AbortSignal): Promise<void> {
+  /**
+   * Takes a connection and sets it up. After a failure it waits for a server. Returns the permit
+   * for a read, if the placement has got one. @throws MeshError
+   */
+  async take(need: Need, signal: AbortSignal): Promise<Permit | null> {
     const { clock } = this.#deps.inspection
-    let link: ServerLink | null = null
-    while (link === null)
+    let taken: Taken | null = null
+    while (taken === null)
       try {
-        link = await this.#borrow(need, signal)
+        taken = await this.#borrow(need, signal)
       } catch (error) {
         if (signal.aborted) throw cancelledError()
         if (clock.nowMs() - (this.#failure?.atMs ?? -Infinity) > RECOVERY_MS) throw error
@@ -101,11 +105,12 @@ export class Backend {
       } finally {
         this.wait = null
       }
-    if (this.#isClosed) link.release('clean')
-    else this.#attach(link, need)
+    if (this.#isClosed) taken.link.release('clean')
+    else this.#attach(taken.link, need)
+    return taken.permit
   }
 
-  async #borrow(need: Need, signal: AbortSignal): Promise<ServerLink> {
+  async #borrow(need: Need, signal: AbortSignal): Promise<Taken> {
     const { inspection, database, routes, delivery, receiver } = this.#deps
     const { clock, pauses } = inspection
     // An open transaction may change its server during a pause.
@@ -115,9 +120,10 @@ export class Backend {
       if (signal.aborted) throw cancelledError()
     }
     this.wait = { state: 'waiting', sinceMs: clock.nowMs() }
-    const link = await routes.take(need, receiver, signal)
+    const taken = await routes.take(need, receiver, signal)
+    const { link } = taken
     // With `pool=session`, a session keeps one connection to the primary.
-    if (!link.isForSession || (need === 'write' && link.mayPin())) return link
+    if (!link.isForSession || (need === 'write' && link.mayPin())) return taken
     link.release('clean')
     if (need === 'write') throw new ServerRefusal(TOO_MANY_PINS)
     return await this.#borrow('write', signal)

@@ -4,6 +4,7 @@
  */
 import { guarded } from '../base/background.ts'
 import type { Clock } from '../base/time/clock.ts'
+import type { Permit } from '../databases/copies/gate.ts'
 import {
   IN_HOT_STANDBY,
   type LinkLoss,
@@ -96,7 +97,7 @@ export class Exchange implements LinkReceiver {
   readonly listening: Listening
   readonly translator: Translator
   readonly backend: Backend
-  readonly delivery = new DeliveryMachine()
+  readonly delivery: DeliveryMachine
   readonly sent = new SentMessages()
   readonly #replicaAnswer = new ReplicaAnswer()
   readonly watch: ShapeWatch
@@ -123,6 +124,7 @@ export class Exchange implements LinkReceiver {
     this.#output = output
     this.clock = clock
     this.current = deps.current
+    this.delivery = new DeliveryMachine(deps.current)
     this.routes = routes
     this.traits = deps.traits
     this.runs = runs
@@ -191,12 +193,12 @@ export class Exchange implements LinkReceiver {
   }
 
   /** Waits for the replica to have what a new transaction must see. If not, its route ends. */
-  confirm(finish: (isFresh: boolean) => void): void {
+  confirm(finish: (permit: Permit | null) => void): void {
     const { routes } = this
     const { link } = this.backend
-    routes.consistency.confirm((isFresh) => {
-      if (!isFresh && this.backend.link === link) routes.handleBehind()
-      finish(isFresh)
+    routes.consistency.confirm((permit) => {
+      if (permit === null && this.backend.link === link) routes.handleBehind()
+      finish(permit)
     })
   }
 
@@ -223,7 +225,7 @@ export class Exchange implements LinkReceiver {
     return this.translator.portionOf(messages)
   }
 
-  send(request: Request): void {
+  send(request: Request, permit: Permit | null): void {
     const { translator, backend, sent } = this
     const { consistency } = this.routes
     const { transaction } = this.current
@@ -232,7 +234,7 @@ export class Exchange implements LinkReceiver {
     if (this.delivery.losses === 0) this.#ties.handleSent(request, transaction, isInTransaction)
     if (sent.isEmpty) this.runs.outcome = 'done'
     this.delivery.handleSent()
-    consistency.handleStatements(request)
+    consistency.admit(request, permit)
     const wantsPosition = consistency.wantsPosition && translator.isQuiet && !backend.isShared
     const end = wantsPosition ? endOf(messages, request.texts.run, isInTransaction) : null
     const kinds = backend.isOnReplica ? request.runKinds : null
@@ -281,7 +283,7 @@ export class Exchange implements LinkReceiver {
 
   /** Sends the client messages. Returns false when it reads too slowly. */
   tell(messages: Buffer): boolean {
-    this.routes.consistency.handleAnswer()
+    this.routes.consistency.handleAnswer(this.runs.writeCommits)
     return this.#output.write(messages)
   }
 
@@ -406,7 +408,7 @@ export class Exchange implements LinkReceiver {
     this.delivery.handleAnswered(isFailed)
     // The error may have come before the end of the block, or in the next block.
     if (transaction.keptTime?.isOver === true && isFailed)
-      current.transaction = { ...transaction, keptTime: new KeptTime(null) }
+      current.change({ keptTime: new KeptTime(null) })
     this.watch.handleAnswered(this.runs.outcome)
     if (backend.isOnReplica && translator.isInTransaction) this.#recordBatch(translator.completed)
     else if (backend.isOnReplica) {
@@ -457,7 +459,7 @@ export class Exchange implements LinkReceiver {
   takeBlock(refusal: ReportFields, next: Kinds): ReopenedBlock {
     const [{ block }, { current }] = [this.backend, this]
     const keptTime = block.hasReadNow ? new KeptTime(block.time) : null
-    current.transaction = { ...current.transaction, keptTime }
+    current.change({ keptTime })
     return block.reopen(refusal, next)
   }
 

@@ -16,7 +16,7 @@ import type { Request } from './request.ts'
 import type { Need, Routes } from './routing/routes.ts'
 import type { SessionTraits } from './session-traits.ts'
 import type { Kinds } from './statement-access.ts'
-import type { Transaction } from './transaction.ts'
+import type { Decisions, Transaction } from './transaction.ts'
 import type { Translator } from './translation/translator.ts'
 
 export interface Situation {
@@ -38,7 +38,7 @@ export interface Situation {
 export interface Verdict {
   readonly need: Need
   /** How the request changes its transaction. */
-  readonly changes?: Partial<Transaction>
+  readonly changes?: Partial<Decisions>
 }
 
 const ANY_COPY: Verdict = { need: 'read' }
@@ -92,9 +92,11 @@ function needOfStatements({ messages, kinds }: Request, at: Situation): Verdict 
   const reason = whyAtPrimary(particular)
   if (cannotMove || relevant.some(({ server }) => server === 'primary')) return atPrimary(reason)
   const readsNoData = relevant.every(
-    ({ step, effect, snapshot }) => step === null && effect === 'setting' && snapshot !== 'takes',
+    ({ step, effect, shows }) => step === null && effect === 'setting' && shows !== undefined,
   )
-  return { need: readsNoData ? 'server' : 'server-and-data', changes: { reason } }
+  // A block that begins here is likely to read, and should begin at a copy that can answer it.
+  const isDataless = readsNoData && kinds?.some(({ step }) => step === 'begin') !== true
+  return { need: isDataless ? 'server' : 'server-and-data', changes: { reason } }
 }
 
 /** Returns why a plain BEGIN goes to the primary whatever follows it; null if it need not. */
@@ -245,6 +247,6 @@ function leavesForSettings(kinds: Kinds, { routes }: Situation): boolean {
   return hidesSettings(kinds) && routes.blockObstacle() === null
 }
 
-function isReadCommitted({ traits, routes }: Situation): boolean {
+export function isReadCommitted({ traits, routes }: Situation): boolean {
   return !traits.hasOwnIsolation && routes.isolation.known() === true
 }

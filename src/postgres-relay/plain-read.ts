@@ -8,6 +8,7 @@
  */
 // The global `Buffer` is a getter, which each use would call.
 import { Buffer } from 'node:buffer'
+import type { Permit } from '../databases/copies/gate.ts'
 import { statementAt, textAt } from '../postgres-protocol/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../postgres-protocol/wire/message-splitter.ts'
 import { BackendMessage, FrontendMessage } from '../postgres-protocol/wire/message-types.ts'
@@ -19,7 +20,6 @@ import type { Need } from './routing/routes.ts'
 import type { Statement } from './state/client-statements.ts'
 import { marksOf } from './state/statement-text.ts'
 import type { Kinds } from './statement-access.ts'
-import { newTransaction } from './transaction.ts'
 import { isSelectTag } from './translation/responses.ts'
 
 const PLAIN_BYTES_MAX = 16 << 10
@@ -33,7 +33,7 @@ export class PlainRead {
   /** Null unless the session's statements are classified. */
   readonly #kinds: Kinds
   readonly request: Request
-  readonly isFresh: boolean
+  permit: Permit | null
   #sentMs = 0
 
   /** Returns null unless the messages are a plain read, whose transaction then begins. */
@@ -48,16 +48,16 @@ export class PlainRead {
     const request = reader.readPlain(messages, statement.sql)
     if (request === null) return null
     const { after } = request.terms.wishes
-    if (after !== undefined && routes.consistency.isNewAfter(after)) return null
+    if (after !== undefined && routes.consistency.positions.isNew(after, true)) return null
     const texts = [statement.sql]
-    current.transaction = newTransaction(request.terms.wishes)
+    current.begin(request.terms.wishes)
     routes.handleBegin(() => texts, false)
     const { isSplit } = routes
     const kinds = isSplit ? routes.statements.valid(texts) : null
     if (isSplit && !fitsAnyCopy(statement.sql, messages, kinds, exchange)) return null
     const need = isSplit ? 'read' : 'write'
     const isHeld = hasLink ? backend.unparkFor(need) : takeFree(need, statement, exchange)
-    if (!isHeld || routes.consistency.wantsPosition) return null
+    if (!isHeld || !routes.consistency.takesPlainRead) return null
     return new PlainRead(exchange, request, statement, kinds)
   }
 
@@ -66,11 +66,11 @@ export class PlainRead {
     this.#statement = statement
     this.#kinds = kinds
     this.request = request
-    this.isFresh = exchange.routes.consistency.isConfirmed()
+    this.permit = exchange.routes.consistency.permit()
   }
 
-  /** Calls back with whether the replica has what the read must see. */
-  hold(finish: (isFresh: boolean) => void): void {
+  /** Calls back with a permit if the replica has what the read must see. */
+  hold(finish: (permit: Permit | null) => void): void {
     const { runs, backend } = this.#exchange
     if (backend.link?.isWanted === true) runs.setWaiting(true)
     this.#exchange.confirm(finish)
@@ -78,7 +78,7 @@ export class PlainRead {
 
   send(): void {
     const { routes, translator, backend, runs, watch, clock } = this.#exchange
-    routes.consistency.handleStatements(this.request)
+    routes.consistency.admit(this.request, this.permit)
     translator.handlePlainSent(this.#statement.marks)
     runs.setWaiting(true)
     this.#sentMs = clock.nowMs()

@@ -3,6 +3,7 @@
  * is the driver of core/session.ts: it does the work of each state, and asks for the next.
  */
 import { background, guarded } from '../base/background.ts'
+import { exempt, type Permit } from '../databases/copies/gate.ts'
 import { cancelledError } from '../engines/engine-errors.ts'
 import type { Activity, ClientSession } from '../postgres-protocol/session.ts'
 import { UNEXPECTED } from '../postgres-protocol/unexpected.ts'
@@ -34,7 +35,7 @@ import { SessionTraits } from './session-traits.ts'
 import { signal } from './signals.ts'
 import { startSettingsOf } from './state/start-settings.ts'
 import { StatementRuns } from './statement-runs.ts'
-import { newTransaction } from './transaction.ts'
+import { Current } from './transaction.ts'
 import { Waits } from './waits.ts'
 
 /** During a pause the client is read on up to this limit, so that its leaving is noticed. */
@@ -78,10 +79,10 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     this.#deps = deps
     this.database = database
     this.rights = rights
-    const current = { transaction: newTransaction({ hints: {}, isExplaining: false }) }
+    const current = new Current(() => routes.owner.settings.transactionReads === 'session')
     const notify = (notice: ReportFields): boolean =>
       output.write(new ServerMessages().notice(notice).take())
-    const routes = new Routes({ inspection, database, role, isReadOnly, current, notify })
+    const routes: Routes = new Routes({ inspection, database, role, isReadOnly, current, notify })
     const runs = new StatementRuns({ clock, observer: inspection.followRelayed(this) })
     const textOf = (name: string): string | undefined => translator.textOf(name)
     const start = startSettingsOf(login.settings)
@@ -221,17 +222,18 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
       case 'signalling':
         return this.#signal(attempt)
       case 'sending':
-        return this.#send(attempt.request)
+        return this.#send(attempt)
       case 'failing':
         return this.#fail(attempt)
     }
   }
 
   #hold(read: PlainRead): void {
-    const finish = (isFresh: boolean): void => {
+    const finish = (permit: Permit | null): void => {
       if (this.#facts.plainRead !== read) return
-      if (isFresh) this.#advance()
-      else this.#leavePlainWay()
+      read.permit = permit
+      if (permit === null) this.#leavePlainWay()
+      else this.#advance()
     }
     read.hold(guarded(finish, this.#endByBug))
   }
@@ -326,7 +328,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     attempt.request = await signal(attempt.request, this.#exchange, this.#deps)
   }
 
-  #send(request: Request): void {
+  #send({ request, permit }: Attempt): void {
     if (this.#login !== null) {
       this.#login.resolve()
       this.#login = this.#attempt = null
@@ -335,7 +337,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     const portion = request.withMessages(this.#exchange.portionOf(request.messages))
     this.#finish(portion)
     if (portion.terms.settings !== undefined) this.#reader.handleSent(portion.terms.settings)
-    this.#exchange.send(portion)
+    this.#exchange.send(portion, permit)
   }
 
   /** Ends the attempt, which has dealt with this part of its request. */
@@ -370,7 +372,8 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     // Within a transaction the server fails the batch, so that savepoints and cursors remain.
     exchange.runs.handleParse(batch.texts.run?.[0] ?? '')
     this.#finish(batch)
-    exchange.send(batch.withMessages(failingBatch(batch.messages), { wishes: batch.terms.wishes }))
+    const failing = batch.withMessages(failingBatch(batch.messages), { wishes: batch.terms.wishes })
+    exchange.send(failing, exempt(exchange.routes.consistency.peerId, 'reads-nothing'))
   }
 
   /** Fails a batch that no server has got. */

@@ -56,6 +56,10 @@ export class StatementRuns {
   #freeAtMs = 0
   /** Whether a statement of the open transaction has written. */
   hasWritten = false
+  /** Counts the commits of such transactions. */
+  writeCommits = 0
+  /** Whether the transaction has written, and has neither failed nor been rolled back since. */
+  #mayCommitWrite = false
   /** The worst outcome since this was last reset. */
   outcome: BatchOutcome = 'done'
 
@@ -182,9 +186,16 @@ export class StatementRuns {
     if (WRITES.test(tag) || this.#isCopyIn) run.access = 'write'
     else if (!run.isAnswered && READS.test(tag)) run.access = 'read'
     if (!this.#isCopyIn && RETURNS_ROWS.test(tag)) run.rows += Number(/\d+$/.exec(tag)?.[0] ?? 0)
+    this.#mayCommitWrite = tag !== 'ROLLBACK' && (this.#mayCommitWrite || run.access === 'write')
+    if (tag === 'COMMIT') this.#handleCommit()
     this.hasWritten = tag !== 'COMMIT' && (this.hasWritten || run.access === 'write')
     this.#isCopyIn = false
     this.#handleAnswer(run)
+  }
+
+  #handleCommit(): void {
+    if (this.#mayCommitWrite) this.writeCommits++
+    this.#mayCommitWrite = false
   }
 
   /** Handles PortalSuspended: the server has returned the requested number of rows. */
@@ -216,6 +227,7 @@ export class StatementRuns {
 
   handleError(code: string): void {
     this.outcome = 'failed'
+    this.#mayCommitWrite = false
     this.#isCopyIn = false
     // A statement that fails while it is prepared was never executed.
     if (this.#waiting[0]?.batch !== this.#ended) {
@@ -243,6 +255,7 @@ export class StatementRuns {
       run = this.#waiting[0]
     }
     this.hasWritten &&= isInTransaction
+    if (this.#mayCommitWrite && !isInTransaction) this.#handleCommit()
     if (!isInTransaction && this.#portals.size > 0) this.#portals.clear()
     if (this.#waiting.length === 0) this.#deps?.observer.handleQuiet()
   }
@@ -262,6 +275,7 @@ export class StatementRuns {
   handleLost(code: string | null | undefined): void {
     const [run] = this.#waiting
     this.#waiting.length = 0
+    this.#mayCommitWrite = false
     this.#sent = 0
     this.#ended = 0
     this.#isCopyIn = false

@@ -18,6 +18,8 @@ export class ClientRecord {
   pending: { readonly peerId: string; readonly atMs: number } | null = null
   /** The state of the client's last read at each copy but the local one. */
   seen: readonly SeenState[] = []
+  /** Whether it has read at a replica since it was last at the primary. */
+  hasReadAtReplica = false
 
   handlePosition(position: string): void {
     this.position = laterPosition(this.position, position)

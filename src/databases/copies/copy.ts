@@ -1,5 +1,6 @@
 import type { Access, QueryEngine } from '../../engines/engine.ts'
 import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
+import type { StandbysAnswer } from '../../engines/postgres/commits/standbys.ts'
 import type { RoleLogin } from '../../engines/postgres/connections/role-login.ts'
 import type { LinkReceiver, ServerLink } from '../../engines/postgres/links/server-link.ts'
 
@@ -13,6 +14,9 @@ export interface Borrowing {
   readonly isReadOnly: boolean | undefined
 }
 
+/** What has become of the write at a position. */
+export type Fate = 'there' | 'lost' | 'unknown'
+
 /** One copy of a database: the local one, a listed server, or the one at a peer. */
 export interface Copy {
   /** Null at a peer. Otherwise this node runs statements there itself. */
@@ -23,6 +27,8 @@ export interface Copy {
   readonly ready: boolean
   /** Lag behind the primary; null if unknown. */
   readonly lagMs: number | null
+  /** It misses nothing that was written longer ago than this. Null if unknown, as at a peer. */
+  readonly stalenessMs: number | null
   /** The shortest recent round trip; null if unmeasured. */
   readonly roundTripMs: number | null
   /** False if it would ignore the position that a read carries. */
@@ -34,6 +40,12 @@ export interface Copy {
    * that the primary has not sent yet.
    */
   reaches(position: string): Promise<boolean | null>
+  /** Asks a primary about a position. Only proof counts as a loss. Never rejects. */
+  fateOf(position: string): Promise<Fate>
+  /** Finds its `stalenessMs`, and measures that anew if it exceeds the limit. Never rejects. */
+  measureStaleness(limitMs: number): Promise<number | null>
+  /** Asks a PostgreSQL primary about its synchronous standbys; null without an answer. */
+  standbys(): Promise<StandbysAnswer | null>
   /** A position that covers all that it has shown; null without an answer. */
   shown(): Promise<string | null>
   /** Asks its server for a sign of life. A peer's copy gives false after a second without one. */

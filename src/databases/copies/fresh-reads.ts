@@ -1,21 +1,20 @@
-/** Decides whether a copy has what a read must see, and how long the read waits for it. */
+/** Knows what the reads of a database must see, and how far each copy has got. gate.ts decides. */
 import { background } from '../../base/background.ts'
 import type { ReadLevel } from '../../base/core/consistency.ts'
 import { dropOldest } from '../../base/core/recent-map.ts'
-import { pause } from '../../base/time/clock.ts'
-import { SharedQuestion } from '../../base/time/shared-question.ts'
+import { SharedQuestion, type Finish } from '../../base/time/shared-question.ts'
 import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
 import { ClientRecord } from './client-record.ts'
 import type { Copy } from './copy.ts'
+import { Gate, type StandingDemand } from './gate.ts'
 import { LagWaits } from './lag-waits.ts'
 import { ReadPositions, type ReadPositionsDeps } from './read-positions.ts'
 import { ReplicaProgress } from './replica-progress.ts'
 import { SeenStates } from './seen-states.ts'
 import { SilentReplicas } from './silent-replicas.ts'
+import { SynchronousStandbys } from './synchronous-standbys.ts'
+import { WriteReceipts } from './write-receipts.ts'
 
-/** Longest wait of a read that cannot leave its replica, and the pause between two checks. */
-const CATCH_UP_MS = 10_000
-const CATCH_UP_POLL_MS = 50
 /** Reads wait this long for the positions of the replicas. */
 const ANSWER_MS = 1_000
 const USED_MAX = 64
@@ -25,6 +24,9 @@ const HOPELESS_LAG_MS = 2_000
 export interface FreshReadsDeps extends ReadPositionsDeps {
   /** Whether this node has restarted, and has not seen a primary since. */
   readonly hasRestarted?: () => boolean
+  /** The copy that answers as the primary, or else the one that did last. */
+  readonly primaryCopy?: () => Copy | null
+  readonly nearestReplica?: () => Copy | null
   readonly copies: {
     readonly isReplicated: boolean
     readonly listed: ReadonlyArray<{ readonly address: string }>
@@ -32,19 +34,14 @@ export interface FreshReadsDeps extends ReadPositionsDeps {
   }
 }
 
-/** The level that a session's reads need at one copy. */
-export interface Demand {
-  readonly peerId: string
-  readonly level: ReadLevel
-  /** See `FreshReads.asksPrimary`. */
-  readonly asksPrimary: boolean
-}
-
 export class FreshReads {
   readonly #deps: FreshReadsDeps
   readonly positions: ReadPositions
   readonly progress: ReplicaProgress
   readonly silence: SilentReplicas
+  readonly gate: Gate
+  readonly standbys: SynchronousStandbys
+  readonly receipts: WriteReceipts
   readonly #seen: SeenStates
   readonly #lagWaits: LagWaits
   readonly #clients = new WeakMap<object, ClientRecord>()
@@ -90,6 +87,21 @@ export class FreshReads {
       isSuperseded: (position) => this.positions.isSuperseded(position),
       clock,
     })
+    this.gate = new Gate({ reads: this, copyAt: (peerId) => copies.copyAt(peerId), clock })
+    this.standbys = new SynchronousStandbys({
+      primary: () => {
+        const copy = deps.primaryCopy?.()
+        return copy?.engineKind === 'postgres' ? copy : null
+      },
+      nearestReplica: () => deps.nearestReplica?.() ?? null,
+      isPrimaryFar: () => this.positions.isPrimaryFar,
+      clock,
+    })
+    this.receipts = new WriteReceipts({
+      history: () => this.history,
+      ask: () => this.lasting(this.positions.written()),
+      clock,
+    })
     this.#ofReplicas = new SharedQuestion<unknown>({
       ask: () => {
         const all = new Set([...copies.listed.map(({ address }) => address), ...this.#used])
@@ -98,6 +110,18 @@ export class FreshReads {
       timeoutMs: ANSWER_MS,
       clock,
     })
+  }
+
+  /** `SYSTEM/TIMELINE` of the primary in use; empty without one. */
+  get history(): string {
+    const primary = this.#deps.primary()
+    return primary === null ? '' : `${primary.system}/${primary.timeline}`
+  }
+
+  /** See `SynchronousStandbys.lasting`. */
+  async lasting(asked: Promise<string | null>): Promise<string | null> {
+    const position = await asked
+    return position === null ? null : await this.standbys.lasting(position)
   }
 
   /** Returns the position that a read at a node requires; null if a server must be asked. */
@@ -133,20 +157,22 @@ export class FreshReads {
   }
 
   /**
-   * Finds out whether the copy at a node has what a read must see, or gets it within a moment. One
-   * answer of the primary releases all reads whose copies are known to be level. Calls back later.
+   * Calls back later with the position that a read's level requires, if the copy has it or gets it
+   * within a moment. One answer of the primary releases all reads whose copies are known to be level.
    */
-  confirm({ peerId, level, asksPrimary }: Demand, finish: (isFresh: boolean) => void): void {
+  whenReached({ peerId, level, asksPrimary }: StandingDemand, finish: Finish<string>): void {
     const waitFor = (required: Promise<string | null>): void => {
-      const hasReached = required.then((position) => this.#getsSoon(peerId, position))
-      background(hasReached.then(finish), () => finish(false))
+      const reached = required.then(async (position) =>
+        (await this.#getsSoon(peerId, position)) ? position : null,
+      )
+      background(reached.then(finish), () => finish(null))
     }
     if (!asksPrimary) return waitFor(this.requiredAt(peerId, level))
     this.positions.whenCommitted((position) => {
       if (position === null) waitFor(this.requiredAt(peerId, level))
       else if (level === 'latest' && this.#needsFloor(peerId))
         waitFor(this.#withFloor(peerId, position))
-      else if (this.progress.hasReached(peerId, position)) finish(true)
+      else if (this.progress.hasReached(peerId, position)) finish(position)
       else waitFor(Promise.resolve(position))
     })
   }
@@ -188,6 +214,15 @@ export class FreshReads {
       positions.lastOfPrimary = laterPosition(floor, replayed)
   }
 
+  /** The primary may have crashed or moved, and then writes the unsent end of its log anew. */
+  handleEpoch(): void {
+    this.positions.handleEpoch()
+    this.progress.handleEpoch()
+    this.gate.handleEpoch()
+    this.standbys.handleEpoch()
+    this.receipts.handleEpoch()
+  }
+
   /** Call it when a server may have restarted, since it then replays a part of its log again. */
   forget(peerId: string): void {
     this.progress.forget(peerId)
@@ -203,6 +238,7 @@ export class FreshReads {
     this.positions.stop()
     this.#seen.stop()
     this.#lagWaits.stop()
+    this.receipts.stop()
   }
 
   /** Whether the primary is down, and nobody can say what reads at other copies have seen. */
@@ -242,11 +278,18 @@ export class FreshReads {
 
   /** Whether a copy may lack what a client has read at others. Null if it surely does not. */
   lacksSeen(client: ClientRecord, peerId: string, level: ReadLevel): Promise<boolean> | null {
+    if (this.#deps.copies.copyAt(peerId)?.isPrimary === true) return this.primaryLacksSeen(client)
     if (level === 'strong' || (level === 'latest' && this.#deps.isPrimaryUp())) return null
     if (level !== 'latest') this.#hasCompared = true
     if (this.#seen.isKnownAt(client, peerId)) return null
-    if (this.#deps.copies.copyAt(peerId)?.isPrimary === true) return null
     return this.#seen.isMissingAt(client, peerId)
+  }
+
+  /** The same for the primary, which shows a commit only once its standbys have confirmed it. */
+  primaryLacksSeen(client: ClientRecord): Promise<boolean> | null {
+    if (!client.hasReadAtReplica) return null
+    client.hasReadAtReplica = false
+    return this.standbys.mayHideCommits()
   }
 
   /** Whether a `latest` read at a copy may see less than an earlier one. */
@@ -317,34 +360,5 @@ export class FreshReads {
       !copy.isPrimary &&
       isPrimaryUp()
     )
-  }
-
-  /**
-   * Waits until the copy at a node may answer a read that has arrived by now and cannot move, as in
-   * a transaction. Returns false if that takes longer than `withinMs`, or the signal aborts.
-   */
-  async untilReadableAt(
-    peerId: string,
-    level: ReadLevel,
-    {
-      withinMs = CATCH_UP_MS,
-      after = '',
-      signal,
-    }: { readonly withinMs?: number; readonly after?: string; readonly signal: AbortSignal },
-  ): Promise<boolean> {
-    const { clock, copies } = this.#deps
-    const untilMs = clock.nowMs() + Math.min(withinMs, CATCH_UP_MS)
-    let position: string | null = null
-    while (!signal.aborted) {
-      if (position === null || this.positions.isSuperseded(position))
-        position = await this.requiredAt(peerId, level)
-      if (position !== null && (await this.reaches(peerId, laterPosition(position, after))))
-        return true
-      // The copy may have been promoted meanwhile.
-      if (copies.copyAt(peerId)?.isPrimary === true) return true
-      if (clock.nowMs() + CATCH_UP_POLL_MS >= untilMs) break
-      await pause(clock, CATCH_UP_POLL_MS, signal)
-    }
-    return false
   }
 }

@@ -1,15 +1,18 @@
 import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
+import type { StandbysAnswer } from '../../engines/postgres/commits/standbys.ts'
 import { passwordOf, rolesMismatch } from '../../engines/postgres/connections/role-login.ts'
 import type { ServerLink } from '../../engines/postgres/links/server-link.ts'
 import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
 import type { DatabaseDeps } from '../database-deps.ts'
+import { decodeStandbys, FATE, STALENESS, STANDBYS } from '../writer/wire/position.ts'
 import type { Writer } from '../writer/writer.ts'
-import type { Borrowing, Copy } from './copy.ts'
+import type { Borrowing, Copy, Fate } from './copy.ts'
 import { offerIn } from './remote-copies.ts'
 
 /** The copy at a peer, as its record and its load reports have it now. */
 export class PeerCopy implements Copy {
   readonly engine = null
+  readonly stalenessMs = null
   readonly #peerId: string
   readonly #database: string
   readonly #deps: DatabaseDeps
@@ -58,6 +61,30 @@ export class PeerCopy implements Copy {
 
   reaches(position: string): Promise<boolean | null> {
     return this.#deps.askReached(this.#peerId, this.#database, position)
+  }
+
+  async fateOf(position: string): Promise<Fate> {
+    const answer = await this.#ask(FATE + position)
+    if (answer !== '') return answer === 'there' || answer === 'lost' ? answer : 'unknown'
+    // An older node only says whether it has the position, which a primary has unless it is lost.
+    const reached = this.isPrimary ? await this.#ask(position) : null
+    if (reached === position) return 'there'
+    return reached === '-' && this.ready ? 'lost' : 'unknown'
+  }
+
+  async measureStaleness(limitMs: number): Promise<number | null> {
+    const answer = await this.#ask(STALENESS + String(Math.floor(Math.min(limitMs, 1e12))))
+    // An older node only reports its lag.
+    if (answer === '') return this.lagMs
+    return /^\d{1,15}$/.test(answer ?? '') ? Number(answer) : null
+  }
+
+  async standbys(): Promise<StandbysAnswer | null> {
+    return decodeStandbys((await this.#ask(STANDBYS)) ?? '')
+  }
+
+  #ask(about: string): Promise<string | null> {
+    return this.#deps.askAbout?.(this.#peerId, this.#database, about) ?? Promise.resolve('')
   }
 
   async shown(): Promise<string | null> {

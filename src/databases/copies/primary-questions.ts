@@ -72,6 +72,12 @@ export class PrimaryQuestions {
       : ((await this.#copies.copyAt(peerId)?.committed()) ?? null)
   }
 
+  /** The copy that answers as the primary, or else the one in use, which may be on probation. */
+  primaryCopy(): Copy | null {
+    const peerId = this.answering() ?? this.#copies.primary?.peerId
+    return peerId === undefined ? null : this.#copies.copyAt(peerId)
+  }
+
   /**
    * Finds a way to the primary, or to the source of data files. Several nodes may stand in front of
    * one server, and the one that first announced it may have left.

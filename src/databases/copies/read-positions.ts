@@ -13,7 +13,7 @@ import type { Consistency, ReadLevel } from '../../base/core/consistency.ts'
 import { pause, waitAtMost, type Clock, type Timer } from '../../base/time/clock.ts'
 import { FAR_MS, SharedQuestion, type Finish } from '../../base/time/shared-question.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
-import { laterPosition, readPosition } from '../../query-protocol/core/position.ts'
+import { isAtOrBefore, laterPosition, readPosition } from '../../query-protocol/core/position.ts'
 import type { LocalCopy } from '../local/local-copy.ts'
 
 /** After this time, running the read at the primary is faster than waiting for a position. */
@@ -32,7 +32,7 @@ const ASK_PROMPTLY_MS = 2
 const BROUGHT_WITHIN_MS = 20
 
 /** A primary that hangs is found to be down within this time. */
-const SILENT_PRIMARY_MS = 6_000
+export const SILENT_PRIMARY_MS = 6_000
 const ASK_AGAIN_MS = 50
 /** Weight of the latest question in the mean number of reads that share one. */
 const LATEST_WEIGHT = 1 / 16
@@ -78,7 +78,8 @@ export class ReadPositions {
   /** Counts the positions that writes have brought. */
   #brought = 0
   #hasNodeReads = false
-  readonly #questions = { asked: 0, answered: 0 }
+  /** Counts the questions to the primary. Those up to `earlier` were asked in another epoch. */
+  readonly #questions = { asked: 0, answered: 0, earlier: 0 }
   /** When a read last waited for the primary, to see every commit. */
   #waitedAtMs = -Infinity
   /** The timeline of the last handover, and the end of the wait for its successor. */
@@ -122,6 +123,17 @@ export class ReadPositions {
     this.#askSoon()
   }
 
+  /** A primary that has crashed may be at an earlier position, which no replica gets beyond. */
+  handleEpoch(): void {
+    this.#questions.earlier = this.#questions.asked
+    if (this.#covered.position !== '') this.#askSoon()
+  }
+
+  /** The primary's latest answer if it cannot have restarted since; otherwise empty. */
+  get currentOfPrimary(): string {
+    return this.#questions.answered > this.#questions.earlier ? this.lastOfPrimary : ''
+  }
+
   /** Whether a client may have seen commits beyond `lastOfPrimary` at the primary. */
   get hasUncovered(): boolean {
     return this.#reads.covered < this.#reads.seen
@@ -130,7 +142,8 @@ export class ReadPositions {
   #askSoon(): void {
     this.#timer ??= this.#deps.clock.setTimer(this.#nextDelayMs(), () => {
       this.#timer = null
-      if (this.#isOutdated() || this.hasUncovered) background(this.#ofPrimary.ask())
+      const mayBeGone = this.currentOfPrimary === '' && this.#covered.position !== ''
+      if (this.#isOutdated() || this.hasUncovered || mayBeGone) background(this.#ofPrimary.ask())
     })
   }
 
@@ -326,12 +339,15 @@ export class ReadPositions {
       if (position === null || number < this.#questions.answered) return finish(position)
       this.#questions.answered = number
       this.lastOfPrimary = position
-      if (this.#reads.covered < this.#hidden.read || this.isSuperseded(this.#hidden.position))
+      const isReplaced = (known: string): boolean =>
+        this.isSuperseded(known) || (known !== position && isAtOrBefore(position, known))
+      if (this.#reads.covered < this.#hidden.read || isReplaced(this.#hidden.position))
         this.#hidden.position = position
       this.#reads.covered = seen
       // Only a write that has ended since the question can lie beyond the answer.
       const since = brought === this.#brought ? '' : this.#covered.position
-      if (this.#isOutdated()) this.#covered = { writes, position: laterPosition(position, since) }
+      if (this.#covered.writes < this.#writes || isReplaced(this.#covered.position))
+        this.#covered = { writes, position: laterPosition(position, since) }
       finish(position)
     }
     const local = this.#deps.local()

@@ -34,6 +34,7 @@ interface Progress {
 export class ReplicaProgress {
   readonly #deps: ReplicaProgressDeps
   readonly #replicas = new Map<string, Progress>()
+  #epoch = 0
 
   constructor(deps: ReplicaProgressDeps) {
     this.#deps = deps
@@ -55,10 +56,11 @@ export class ReplicaProgress {
     if (replica.reached === position) return true
     if (replica.asked?.position === position) return (await replica.asked.answer) === true
     const asked = (replica.asked = { position, answer: this.#deps.ask(peerId, position) })
+    const epoch = this.#epoch
     const hasReached = await asked.answer
     if (replica.asked === asked) replica.asked = null
     if (hasReached === true) {
-      replica.reached = position
+      if (epoch === this.#epoch) replica.reached = position
       // A replica that only lacked an unsent commit is not slow, and so is back at once.
       replica.reachedInARow += replica.wasUnsent ? RECOVERED_AFTER : 1
     } else this.handleMissed(peerId, hasReached === null)
@@ -92,6 +94,12 @@ export class ReplicaProgress {
     replica.wasUnsent = wasUnsent
     replica.missedAtMs = this.#deps.clock.nowMs()
     replica.reachedInARow = 0
+  }
+
+  /** A replica may have confirmed a position by a proof, which ends with its primary's life. */
+  handleEpoch(): void {
+    this.#epoch++
+    for (const replica of this.#replicas.values()) [replica.reached, replica.asked] = ['', null]
   }
 
   forget(peerId: string): void {

@@ -2,10 +2,11 @@
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { DatabaseRole, QueryEngine } from '../../engines/engine.ts'
 import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
+import type { StandbysAnswer } from '../../engines/postgres/commits/standbys.ts'
 import type { PostgresEngine } from '../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../engines/postgres/links/server-link.ts'
 import type { DatabaseOffer, PrimaryInUse } from '../../mesh/membership/core/types.ts'
-import type { Borrowing, Copy } from '../copies/copy.ts'
+import type { Borrowing, Copy, Fate } from '../copies/copy.ts'
 import { awaitWrite } from './await-write.ts'
 
 const NEVER = new AbortController().signal
@@ -83,6 +84,29 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
       if (error instanceof MeshError) return false
       throw error
     }
+  }
+
+  async fateOf(position: string): Promise<Fate> {
+    if (!this.isSource || !this.ready) return 'unknown'
+    try {
+      await awaitWrite(this.engine, position, '', NEVER)
+      return 'there'
+    } catch (error) {
+      if (!(error instanceof MeshError)) throw error
+      return error.code === 'ERR_WRITE_LOST' ? 'lost' : 'unknown'
+    }
+  }
+
+  async measureStaleness(limitMs: number): Promise<number | null> {
+    const { lagMs, stalenessMs } = this
+    // Only the time since the last reading can be measured away.
+    if (lagMs !== null && lagMs <= limitMs && (stalenessMs ?? 0) > limitMs)
+      await this.postgres?.watch.poll()
+    return this.isPrimary ? 0 : this.stalenessMs
+  }
+
+  async standbys(): Promise<StandbysAnswer | null> {
+    return (await this.postgres?.standbys()) ?? null
   }
 
   async shown(): Promise<string | null> {

@@ -129,6 +129,12 @@ export class PositionRequests {
     return Buffer.from(UNSENT).equals(answer) ? null : decodePosition(answer) !== null
   }
 
+  /** Returns the text of a peer's response; null without one. Never rejects. */
+  async askAbout(peerId: string, database: string, about: string): Promise<string | null> {
+    const answer = await this.#request(peerId, { database, about })
+    return answer && Buffer.from(answer).toString('latin1')
+  }
+
   async #position(peerId: string, request: PositionRequest): Promise<string | null> {
     const answer = await this.#request(peerId, request)
     return answer === null ? null : decodePosition(answer)

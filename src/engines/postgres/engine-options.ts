@@ -3,6 +3,7 @@ import type { Log } from '../../base/log.ts'
 import type { Finish } from '../../base/time/shared-question.ts'
 import type { Access, FailoverServer, QueryEngine } from '../engine.ts'
 import type { CommitQuestion, Commits } from './commits/recent-commits.ts'
+import type { StandbysAnswer } from './commits/standbys.ts'
 import type { RoleLogin } from './connections/role-login.ts'
 import type { ServerMember } from './list/server-set.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
@@ -51,6 +52,12 @@ export interface PostgresEngine extends QueryEngine, KindSource, Omit<ServerMemb
   commitsFor(question: CommitQuestion): Promise<Commits | null>
   /** The owner of the database sets it, so that it leads to the primary in use. */
   askCommits: (question: CommitQuestion) => Promise<Commits | null>
+  /** The owner sets this too. See `SynchronousStandbys.lasting`. */
+  lasting: (position: string) => Promise<string>
+  /** Call it when the primary may have restarted or changed. */
+  forgetProofs(): void
+  /** Implements `Copy.standbys`. */
+  standbys(): Promise<StandbysAnswer | null>
   dataVersion(): Promise<string | null>
   tablesOf(sql: string): readonly string[]
   /** The lines of one statement's plan for any values of its parameters. */

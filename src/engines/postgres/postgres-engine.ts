@@ -24,6 +24,7 @@ import { TimelineCheck } from './connections/timeline-check.ts'
 import type { PostgresEngine, PostgresOptions, ServerRole } from './engine-options.ts'
 import { codeOf } from './error-fields.ts'
 import type { CommitQuestion, Commits } from './commits/recent-commits.ts'
+import type { StandbysAnswer } from './commits/standbys.ts'
 import { PostgresFailover } from './failover.ts'
 import { ServerLife } from './links/server-life.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
@@ -87,6 +88,7 @@ export class Engine implements PostgresEngine {
   readonly #watch: ServerWatch
   readonly #positions: ServerPositions
   askCommits: PostgresEngine['askCommits'] = () => Promise.resolve(null)
+  lasting: PostgresEngine['lasting'] = (position) => Promise.resolve(position)
   readonly #classifier: StatementClassifier
   readonly #types: TypeCatalog
   readonly #verifiers: RoleVerifiers
@@ -181,6 +183,7 @@ export class Engine implements PostgresEngine {
       watch: this.#watch,
       failover: this.failover,
       askCommits: (question) => this.askCommits(question),
+      lasting: (position) => this.lasting(position),
       history: this.failover.history,
     })
     const query = this.#watch.query.bind(this.#watch)
@@ -314,6 +317,14 @@ export class Engine implements PostgresEngine {
 
   commitsFor(question: CommitQuestion): Promise<Commits | null> {
     return this.#positions.commitsFor(question)
+  }
+
+  forgetProofs(): void {
+    this.#positions.forgetProofs()
+  }
+
+  standbys(): Promise<StandbysAnswer | null> {
+    return this.#positions.standbys()
   }
 
   currentPosition(): Promise<string | null> {

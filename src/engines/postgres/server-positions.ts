@@ -25,6 +25,7 @@ import {
   IS_SETTLED_QUERY,
   RecentCommits,
 } from './commits/recent-commits.ts'
+import { STANDBYS_QUERY, standbysIn, type StandbysAnswer } from './commits/standbys.ts'
 import { coverageOf, type Coverage } from './core/coverage.ts'
 import type { PostgresFailover } from './failover.ts'
 import type { HistoryCheck } from './history-check.ts'
@@ -33,8 +34,8 @@ import type { ServerState, ServerWatch } from './server-watch.ts'
 
 /** The answer to `POSITION_QUERY`. */
 export type PositionRow = ReadonlyArray<string | null>
-/** Extracts the position from the row; null if it is unknown. */
-export type PositionReader = (row: PositionRow) => string | null
+/** Finds the position of a commit from the row; null if it is unknown. Never rejects. */
+export type PositionReader = (row: PositionRow) => Promise<string | null>
 type Rows = ReadonlyArray<ReadonlyArray<string | null>>
 type Lineage = Pick<Position, 'system' | 'timeline'>
 
@@ -45,12 +46,14 @@ export interface ServerPositionsDeps {
   readonly failover: Pick<PostgresFailover, 'isReplaced' | 'inUse'>
   /** Asks the primary for `commitsFor`. Never rejects. */
   readonly askCommits?: (question: CommitQuestion) => Promise<Commits | null>
+  /** See `SynchronousStandbys.lasting`. */
+  readonly lasting?: (position: string) => Promise<string>
   readonly history?: Pick<HistoryCheck, 'isAstray' | 'confirm'>
 }
 
 /**
  * Reads the end of the log after a commit on the same connection. Other sessions may have written
- * more meanwhile, so a failover at that moment may report a surviving write as lost. The name of
+ * more meanwhile, which copies/synchronous-standbys.ts leaves out again. The name of
  * the WAL file starts with the timeline. The sizes of segments and pages differ between servers.
  */
 const POSITION_COLUMNS = `pg_catalog.pg_current_wal_insert_lsn()::text,
@@ -122,6 +125,11 @@ export class ServerPositions {
     if (this.#deps.watch.state.ready) background(this.#learnEnds())
   }
 
+  /** A proof holds for one life of the primary. */
+  forgetProofs(): void {
+    this.#proof.forget()
+  }
+
   #forgetProgress(): void {
     this.#replayed = this.#received = this.#endedBelow = 0n
     this.#proof.forget()
@@ -130,9 +138,11 @@ export class ServerPositions {
 
   /** Returns no reader for a server that reports no timeline: it may not know the query either. */
   reader(isWanted: boolean | undefined): PositionReader | undefined {
-    return isWanted === true && this.#deps.watch.state.history !== null
-      ? (row) => this.#positionIn(row)
-      : undefined
+    if (isWanted !== true || this.#deps.watch.state.history === null) return undefined
+    return async (row) => {
+      const position = this.#positionIn(row)
+      return position && ((await this.#deps.lasting?.(position)) ?? position)
+    }
   }
 
   /** Calls back with what `QueryEngine.currentPosition` returns, and never at once. */
@@ -198,6 +208,13 @@ export class ServerPositions {
     if (!isSameLog || typeof list !== 'string' || flushed === null) return null
     const ids = idsIn(list)
     return ids.length > COMMITS_MAX ? null : { ids, flushed, isSlowToFlush: isSlow === 't' }
+  }
+
+  async standbys(): Promise<StandbysAnswer | null> {
+    const { watch } = this.#deps
+    const isAsked = watch.state.role === 'primary' && watch.state.history !== null
+    const rows = isAsked ? await watch.queryServer(STANDBYS_QUERY, []) : null
+    return rows && standbysIn(rows)
   }
 
   #positionIn(row: PositionRow): string | null {

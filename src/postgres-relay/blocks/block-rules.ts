@@ -70,7 +70,7 @@ function fitsReplica(kind: StatementKind, readOnly: TimeReads | null): boolean {
 export function whyAtPrimary({
   effect,
   step,
-  snapshot,
+  isolation,
   tie,
   functions,
   callsWriter,
@@ -78,7 +78,7 @@ export function whyAtPrimary({
   isRefused,
 }: StatementKind): StayReason {
   if (isRefused === true) return 'refused'
-  if (step === 'begin' || snapshot === 'keeps') return 'transaction-mode'
+  if (step === 'begin' || isolation === 'one-snapshot') return 'transaction-mode'
   if (isGrantedByReplica === true || callsWriter === true) return 'after-write'
   if (effect === 'write') return functions.length > 0 ? 'volatile-function' : 'after-write'
   return tie === 'now' || tie === 'clock' ? 'clock' : 'needs-server'

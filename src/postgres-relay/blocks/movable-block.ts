@@ -46,13 +46,11 @@ export class MovableBlock {
   #isFailed = false
   /** The settings that stored code may have made in the last batch, until they have been read. */
   #unread: readonly string[] | null = null
-  /** `next`: the next snapshot serves the rest of the block. */
   #snapshots: 'each' | 'next' | 'none' = 'each'
 
-  /** Whether the statements would see commits that have reached the replica since the last ones. */
-  takesSnapshot(kinds: Kinds): boolean {
-    const end = this.#snapshots === 'none' ? kinds?.findIndex(endsBlock) : 0
-    return end !== -1 && kinds?.slice(end).some(({ snapshot }) => snapshot === 'takes') === true
+  /** `next`: the next snapshot serves the rest of the block. `none`: it has taken that one. */
+  get snapshots(): 'each' | 'next' | 'none' {
+    return this.#snapshots
   }
 
   get isFull(): boolean {
@@ -143,13 +141,15 @@ export class MovableBlock {
   }
 
   #addStatement(sql: string | Buffer, kind: StatementKind): void {
-    const { snapshot, step, effect, isChained, codeSettings, isSavepoint } = kind
+    const { shows, isolation, step, effect, isChained, codeSettings, isSavepoint } = kind
     if (codeSettings === 'unknown' || (isSavepoint === true && this.#unread !== null))
       this.#settings = null
     else this.#unread = endsBlock(kind) ? null : (codeSettings ?? this.#unread)
     this.hasReadNow = !endsBlock(kind) && (this.hasReadNow || readsNow(kind))
-    if (snapshot === 'keeps') this.#snapshots = 'next'
-    else if (snapshot === 'takes' && this.#snapshots === 'next') this.#snapshots = 'none'
+    // A block cannot change its isolation once it has a snapshot.
+    if (isolation !== undefined && this.#snapshots !== 'none')
+      this.#snapshots = isolation === 'one-snapshot' ? 'next' : 'each'
+    else if (shows !== 'nothing' && this.#snapshots === 'next') this.#snapshots = 'none'
     if (endsBlock(kind)) {
       // Settings may outlast their block, and a chained block takes over its modes.
       if (this.#hasSet || isChained)

@@ -4,6 +4,9 @@
  * and asks for the next. Most work needs no wait: a warm request passes `reading`, `classifying`,
  * `reviewing` and `sending` in one call, and its answer bypasses the machine.
  *
+ * Every way to `sending` and `passing` ends at the gate (databases/copies/gate.ts): without a permit
+ * for its server, a request waits, moves or fails.
+ *
  * A plain read of a session at rest takes a shorter way: `holding`, if it runs at a replica, and
  * `passing`. Anything but its usual answer ends these states, and the general way takes it over.
  */
@@ -30,13 +33,13 @@ export type State =
   | 'answering'
   /** Finds the kind of server that the request needs. */
   | 'classifying'
-  /** Waits for the replica of an open block to have what the request must see. */
+  /** Waits for a permit at a replica that the session cannot simply leave. */
   | 'catching-up'
   /** Rolls the block back at its replica, if it can go on at the primary. */
   | 'moving'
   /** Checks whether the connection's route still holds for a new transaction. */
   | 'reviewing'
-  /** Checks whether the replica has what a new transaction must see. */
+  /** Asks for a permit for a new transaction, which can go elsewhere. */
   | 'confirming'
   /** Asks what the session has left on the connection, and gives that up unless it is pinned. */
   | 'leaving'
@@ -70,7 +73,7 @@ export interface Session {
   readonly server: { readonly isQuiet: boolean; readonly isIdle: boolean }
   readonly isReadOnly: boolean
   /** The plain read that is under way. */
-  plainRead: { readonly isFresh: boolean } | null
+  plainRead: { readonly permit: object | null } | null
   /** Whether the connection takes no messages now. */
   isBusy(): boolean
   /** Whether a pause of the database holds up the next request. */
@@ -82,7 +85,9 @@ export interface Attempt {
   readonly request: { readonly terms: { readonly signal?: object | string | undefined } }
   readonly beginsTransaction: boolean
   readonly needsPrimary: boolean
-  /** Whether the server is known to have all that the request must see. */
+  /** The permit for the session's present server; null until the gate has given one. */
+  readonly permit: object | null
+  /** Whether a new transaction has its permit, and no reason to look at its replica first. */
   readonly isFresh: boolean
   readonly isPrepared: boolean
   readonly isCancelled: boolean
@@ -99,7 +104,7 @@ export function nextState(
   if (state === 'closed') return state
   if (session.plainRead !== null) {
     assert(attempt === null && state !== 'passing', 'a plain read is sent once, and by itself')
-    return state === 'holding' || session.plainRead.isFresh ? 'passing' : 'holding'
+    return session.plainRead.permit === null ? 'holding' : 'passing'
   }
   if (attempt === null) return betweenRequests(state, session)
   assert(state !== 'sending' && state !== 'failing', 'a request is sent or failed only once')
@@ -115,12 +120,12 @@ export function nextState(
       return 'classifying'
     case 'classifying': {
       const hasBlockAtReplica = backend.isOnReplica && !server.isIdle && server.isQuiet
-      return hasBlockAtReplica && attempt.needsPrimary ? 'moving' : toFreshServer(session, attempt)
+      return hasBlockAtReplica && attempt.needsPrimary ? 'moving' : toServer(session, attempt)
     }
     case 'moving':
-      return toFreshServer(session, attempt)
+      return toServer(session, attempt)
     case 'catching-up':
-      return hasSucceeded ? toServer(session, attempt) : 'moving'
+      return hasSucceeded ? toSending(session, attempt) : 'moving'
     case 'reviewing':
       if (!hasSucceeded) return 'leaving'
       return attempt.isFresh ? toSending(session, attempt) : 'confirming'
@@ -150,17 +155,12 @@ function betweenRequests(state: State, session: Session): State {
   return backend.link !== null && session.isBusy() ? 'waiting' : 'reading'
 }
 
-/** A session that cannot simply leave its replica has to wait for it. */
-function toFreshServer(session: Session, attempt: Attempt): State {
-  const { link, isOnReplica, isPinned } = session.backend
-  const isBound = link !== null && isOnReplica && (!attempt.beginsTransaction || isPinned)
-  return isBound && !attempt.isFresh ? 'catching-up' : toServer(session, attempt)
-}
-
 function toServer(session: Session, attempt: Attempt): State {
   const { backend, server } = session
   if (backend.link === null) return 'returning'
-  return server.isIdle && !backend.isPinned ? 'reviewing' : toSending(session, attempt)
+  if (server.isIdle && !backend.isPinned) return 'reviewing'
+  // The steps that prepare a request may read, too.
+  return attempt.permit === null ? 'catching-up' : toSending(session, attempt)
 }
 
 function toSending(session: Session, attempt: Attempt): State {
@@ -171,6 +171,7 @@ function sendOrFail({ backend, delivery }: Session, attempt: Attempt): State {
   if (backend.link === null) return 'returning'
   assert(delivery.state === 'sending', 'no request overtakes one that was lost')
   if (attempt.isCancelled) return 'failing'
+  if (attempt.permit === null) return 'catching-up'
   return attempt.request.terms.signal === undefined ? 'sending' : 'signalling'
 }
 

@@ -11,7 +11,8 @@ import type { ReportFields } from '../../postgres-protocol/wire/server-messages.
 import type { LostBatches } from '../translation/batches.ts'
 import type { Request } from '../request.ts'
 import type { Kinds } from '../statement-access.ts'
-import { BLOCK_FAILED, FAILED_BLOCK, type ReopenedBlock } from './client-block.ts'
+import { Current } from '../transaction.ts'
+import { BLOCK_FAILED, type ReopenedBlock } from './client-block.ts'
 import { FATE_REPORTS, fateOf, isInBlockAfter, lostWith, type LostWork } from './lost-work.ts'
 import { asFatal } from './report.ts'
 
@@ -61,17 +62,19 @@ export type InLostBlock =
 const SENDING: State = { name: 'sending' }
 
 export class DeliveryMachine {
+  readonly #current: Current
   #state: State = SENDING
   #losses = 0
-  #block: ReopenedBlock | null = null
-  /** Whether the client's block was lost while it was idle, and the client has not been told. */
-  #isLossUntold = false
   #refusal: ReportFields | null = null
   /**
    * Set while a read is sent again that the primary has lost. It may have written through a view,
    * so only a standby may run it. Otherwise this is its error.
    */
   doubt: ReportFields | null = null
+
+  constructor(current = new Current()) {
+    this.#current = current
+  }
 
   get state(): State['name'] {
     return this.#state.name
@@ -94,21 +97,22 @@ export class DeliveryMachine {
 
   /** The client's transaction block, if it began on another connection. */
   get block(): ReopenedBlock | null {
-    return this.#block
+    return this.#current.transaction.block
   }
 
   /** Whether the next messages go out for the first time, and need no block to be reopened. */
   get isPlain(): boolean {
-    return this.#losses === 0 && this.#block === null
+    return this.#losses === 0 && this.#current.transaction.stage === 'placed'
   }
 
   get isBlockLost(): boolean {
-    return this.#block === FAILED_BLOCK
+    const { stage } = this.#current.transaction
+    return stage === 'lost' || stage === 'untold'
   }
 
   /** Whether the block has left a replica, and is to go on at the primary. */
   get isBlockMoving(): boolean {
-    return this.#block !== null && !this.isBlockLost
+    return this.#current.transaction.stage === 'moving'
   }
 
   /** The error with which a replica has refused the next messages. */
@@ -133,7 +137,7 @@ export class DeliveryMachine {
    * A block that has moved is now an ordinary one, and takes further messages such as COPY data.
    */
   handleSent(): void {
-    if (this.isBlockMoving) this.#block = null
+    if (this.isBlockMoving) this.#current.place()
     this.#refusal = null
   }
 
@@ -141,18 +145,24 @@ export class DeliveryMachine {
   handleAnswered(isFailed: boolean): void {
     this.#losses = 0
     this.doubt = null
-    if (!isFailed || !this.isBlockLost) this.#block = null
+    if (!isFailed || !this.isBlockLost) this.#current.place()
   }
 
   /** The node has failed a batch itself. A block that the client has begun fails, too. */
   handleFailed(isInBlock: boolean): void {
     this.#refusal = this.doubt = null
-    this.#block = isInBlock ? FAILED_BLOCK : null
+    this.#failBlock(isInBlock)
+  }
+
+  #failBlock(isOpen: boolean): void {
+    if (isOpen) this.#current.lose()
+    else this.#current.place()
   }
 
   /** A replica has refused the messages, and so has not run them. */
   handleRefused(report: ReportFields, request: Request, block: ReopenedBlock | null): void {
-    this.#block = block
+    if (block === null) this.#current.place()
+    else this.#current.move(block)
     this.#refusal = report
     this.handleSkipped(request)
   }
@@ -165,7 +175,7 @@ export class DeliveryMachine {
 
   /** The block leaves its replica before the next messages. `refusal` is the reason, or null. */
   handleMoved(block: ReopenedBlock, refusal: ReportFields | null): void {
-    this.#block = block
+    this.#current.move(block)
     this.#refusal = refusal ?? this.#refusal
   }
 
@@ -176,10 +186,7 @@ export class DeliveryMachine {
       return { kind: 'judge' }
     }
     if (this.#losses > LOSSES_MAX) return { kind: 'end', report: lostWith('each new one') }
-    if (loss.isInTransaction && this.#block === null) {
-      this.#block = FAILED_BLOCK
-      this.#isLossUntold = true
-    }
+    if (loss.isInTransaction && this.block === null) this.#current.lose('untold')
     return { kind: 'go-on' }
   }
 
@@ -196,7 +203,7 @@ export class DeliveryMachine {
       isLoneRead && fateOf({ ...loss, kinds, isPipeline, isReadOnly: true }) === 'rerun'
     if (fitsStandby) this.doubt = FATE_REPORTS.unknown
     if ((fate === 'rerun' || fitsStandby) && request !== null && this.#losses < LOSSES_MAX) {
-      this.#block = wasInBlock ? FAILED_BLOCK : null
+      this.#failBlock(wasInBlock)
       this.#state = { name: 'resending', request }
       return { kind: 'resend' }
     }
@@ -210,8 +217,8 @@ export class DeliveryMachine {
   /** `run` are the statements that the batch runs, and `named` all that it names. */
   handleInLostBlock(run: Kinds, named: Kinds, isSimpleQuery: boolean): InLostBlock {
     const step = run?.[0]?.step
-    const isUntold = this.#isLossUntold && step !== 'rollback'
-    this.#isLossUntold = false
+    const isUntold = this.#current.transaction.stage === 'untold' && step !== 'rollback'
+    this.#current.lose()
     // A chained block would not get the modes of the lost one.
     if (run?.some(({ isChained }) => isChained) === true)
       return { kind: 'end', report: asFatal(FATE_REPORTS.undone) }
@@ -220,7 +227,7 @@ export class DeliveryMachine {
       return { kind: 'refuse', report: BLOCK_FAILED }
     const isEnd = run?.length === 1 && (step === 'rollback' || step === 'commit')
     if (!isEnd || !isSimpleQuery) return { kind: 'send' }
-    this.#block = null
+    this.#current.place()
     return { kind: 'roll-back' }
   }
 }

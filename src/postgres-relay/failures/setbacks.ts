@@ -148,7 +148,7 @@ function refusedBy(
 
 function learnLong({ routes, current }: Exchange, request: Request): void {
   const { messages, texts } = request
-  current.transaction = { ...current.transaction, reason: longReasonOf(messages) }
+  current.change({ reason: longReasonOf(messages) })
   for (const sql of texts.run ?? [])
     if (request.kindsOf([sql])?.some(({ effect }) => effect === 'read') === true)
       routes.statements.records.handleLong(sql, valuesIn(messages))

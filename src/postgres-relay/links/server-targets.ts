@@ -1,6 +1,7 @@
 /** Borrows a connection for a PostgreSQL client's session from the copy that is chosen for it. */
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
+import type { Permit } from '../../databases/copies/gate.ts'
 import type { Database } from '../../databases/database.ts'
 import type { Databases } from '../../databases/databases.ts'
 import type { Access } from '../../engines/engine.ts'
@@ -151,6 +152,7 @@ export class ServerTargets {
     readonly route: RouteReport
     readonly stay: StayReason | null
     readonly isDetour: boolean
+    readonly permit: Permit | null
   }> {
     const { clock, placement, refusals, selfPeerId } = this.#deps
     const { database, access, hints, after, receiver, role, isReadOnly } = asked
@@ -188,7 +190,7 @@ export class ServerTargets {
       const route = asked.localRoute ?? null
       if (route !== null)
         try {
-          return { link: await connectHere(), route, stay: null, isDetour: false }
+          return { link: await connectHere(), route, stay: null, isDetour: false, permit: null }
         } catch (error) {
           // The placement finds another server, or waits for one.
           if (signal.aborted || !(error instanceof MeshError)) throw error

@@ -5,6 +5,7 @@
 import { background } from '../../base/background.ts'
 import { isCitus } from '../../base/core/clusters.ts'
 import { MeshError } from '../../base/errors.ts'
+import type { Permit } from '../../databases/copies/gate.ts'
 import type { Unwatch } from '../../databases/copies/silent-replicas.ts'
 import type { Database } from '../../databases/database.ts'
 import type { Access } from '../../engines/engine.ts'
@@ -47,9 +48,15 @@ const TRACES_STAY_MS = 1_000
  */
 export type Need = Access | 'member' | 'server' | 'server-and-data'
 
+export interface Taken {
+  readonly link: ServerLink
+  /** Set if the placement has checked the copy for what the transaction's reads must see. */
+  readonly permit: Permit | null
+}
+
 export interface RoutesDeps extends SessionLogin {
   readonly isReadOnly: boolean
-  readonly current: Readonly<Current>
+  readonly current: Pick<Current, 'transaction' | 'isStrict'>
   /** Sends the client a notice. */
   readonly notify: (notice: ReportFields) => void
 }
@@ -241,7 +248,7 @@ export class Routes {
   }
 
   #holds(route: Route, held: ServerLink | null): boolean {
-    if (!this.#allows(route, route.access) || route.verdict.moves) return false
+    if (!this.#allows(route, route.access) || route.verdict.outcome !== 'stay') return false
     const hasTraces = held?.state.mayHaveTraces === true
     if (!route.isMovable) return hasTraces || this.#isStillShortest(route)
     // After its turn, a session goes to the shortest queue anyway.
@@ -252,7 +259,7 @@ export class Routes {
     const reader = this.#readerOn(hasTraces)
     route.verdict = this.#review.verdictOn(reader, route.peerId, last, !waitsInQueue)
     if (route.verdict !== last) this.#handleReviewed()
-    return !route.verdict.moves
+    return route.verdict.outcome === 'stay'
   }
 
   /** Another writer, or a shorter way to this one, may have come. */
@@ -302,7 +309,7 @@ export class Routes {
     const isMovable = access === 'read'
     this.forget()
     this.isPrimaryFar = true
-    this.#follow({ ...route, access, verdict, isMovable, readsNoData: false, takenMs }, held)
+    this.#follow({ ...route, access, verdict, isMovable, isForData: true, takenMs }, held)
     return true
   }
 
@@ -317,10 +324,10 @@ export class Routes {
   }
 
   /** Takes a connection for a transaction or the login. @throws MeshError */
-  async take(need: Need, receiver: LinkReceiver, signal: AbortSignal): Promise<ServerLink> {
+  async take(need: Need, receiver: LinkReceiver, signal: AbortSignal): Promise<Taken> {
     const mayContinue = !this.hasGreeted && (need === 'read' || need === 'write')
     const link = mayContinue ? await this.#continue(need, receiver) : null
-    return link ?? (await this.#place(need, receiver, signal))
+    return link === null ? await this.#place(need, receiver, signal) : { link, permit: null }
   }
 
   /** Takes a free connection on a route that another session has left, if that still holds. */
@@ -345,7 +352,7 @@ export class Routes {
     return `${this.#deps.isReadOnly} ${this.#asked.key}`
   }
 
-  async #place(need: Need, receiver: LinkReceiver, signal: AbortSignal): Promise<ServerLink> {
+  async #place(need: Need, receiver: LinkReceiver, signal: AbortSignal): Promise<Taken> {
     const { database, role, current } = this.#deps
     const { consistency, owner, hasGreeted } = this
     const { hints, isExplaining } = current.transaction.wishes
@@ -353,13 +360,12 @@ export class Routes {
     if (hasGreeted) refuseStrongReads(owner, hints)
     const access = need === 'write' || need === 'member' ? 'write' : 'read'
     const asksOwn = (need === 'server' || need === 'server-and-data') && !namesPlace(hints)
-    const readsNoData = asksOwn && need === 'server'
-    // A login must not wait for a replica's data. `consistency` checks it before the first read.
-    const ignoresLag = readsNoData || !hasGreeted
+    // A login or a question about the server must not wait for data. Later reads pass the gate.
+    const ignoresLag = (asksOwn && need === 'server') || !hasGreeted
     const terms: Pick<TakeRequest, 'hints' | 'after'> = ignoresLag
       ? { hints: { ...hints, consistency: 'eventual' } }
       : access === 'read'
-        ? await consistency.forRead(hints)
+        ? await consistency.forRead()
         : { hints }
     this.#recent.delete(access)
     const isStillLocal = !role && !isExplaining && !wasSplit && this.#local?.split === split
@@ -371,7 +377,7 @@ export class Routes {
       signal,
       hints: terms.hints,
       after: terms.after,
-      reportedHints: ignoresLag || consistency.isStrict ? hints : undefined,
+      reportedHints: ignoresLag || current.isStrict ? hints : undefined,
       costMs: this.#costMs,
       statements: this.#expected,
       random: this.#chances.draw(this.#nowMs, isExplaining),
@@ -379,8 +385,8 @@ export class Routes {
       localRoute: isStillLocal ? (this.#local?.report ?? null) : null,
       writers: { home: this.#home, isSession: true, coordinator: fitsWorker ? null : 'required' },
       connect: async (target) => {
-        const server = { peerId: target.peerId, hints, readsNoData }
-        const compared = access === 'read' ? consistency.beforeReadsAt(server) : null
+        const compared =
+          access === 'read' && need !== 'server' ? consistency.beforeReadsAt(target.peerId) : null
         if (compared !== null) await compared
         return await this.#kept.open(target, receiver, access)
       },
@@ -398,7 +404,7 @@ export class Routes {
       report,
       access,
       hints,
-      readsNoData,
+      isForData: need !== 'server',
       owner,
       cluster,
       wasSplit,
@@ -413,16 +419,16 @@ export class Routes {
       this.#recent.set(access, route)
     this.#follow(route, link)
     if (isExplaining && hasGreeted) this.#deps.notify(routeNotice(report))
-    return link
+    return { link, permit: consistency.accept(taken.permit) }
   }
 
   #follow(route: Route, link: ServerLink): void {
     const { consistency } = this
-    const { access, hints } = route
+    const { access } = route
     this.#route = route
     this.isWritable = this.#kept.writable.has(link)
-    consistency.handleTaken(access === 'read' ? route : null)
-    if (access === 'read') this.#readsOutlastWrites = consistency.mayReturnAfterWrite(hints)
+    consistency.handleTaken(route)
+    if (access === 'read') this.#readsOutlastWrites = consistency.mayReturnAfterWrite
     else if (!this.#readsOutlastWrites) this.#recent.delete('read')
   }
 
@@ -452,7 +458,7 @@ export class Routes {
     const isDearToLeave = hasTraces && this.isWritable
     return {
       database: this.#deps.database,
-      hints: this.consistency.hintsFor(this.#hints),
+      hints: this.#deps.current.transaction.level,
       costMs: this.#costMs,
       statements: isDearToLeave ? undefined : this.#expected,
       chances: this.#chances,
@@ -468,7 +474,7 @@ export class Routes {
   /** Ends the route of the last connection, whose replica has not caught up. */
   handleBehind(): void {
     this.forget()
-    if (this.#route !== null) this.#route.verdict = { ...this.#route.verdict, moves: true }
+    if (this.#route !== null) this.#route.verdict = { ...this.#route.verdict, outcome: 'move' }
   }
 
   /** The next connections have to be placed anew. */
@@ -480,7 +486,7 @@ export class Routes {
     this.#kept.close()
     for (const { link, ...placed } of this.#recent.values()) {
       if (link.forLogin === undefined || placed.hints !== this.#asked.hints) continue
-      if (placed.verdict.moves) continue
+      if (placed.verdict.outcome !== 'stay') continue
       const isWritable = this.#kept.writable.has(link)
       this.#left.add({ key: this.#kindOfSession, placed, lend: link.forLogin, isWritable })
     }

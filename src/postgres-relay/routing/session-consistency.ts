@@ -1,53 +1,54 @@
 /**
- * Holds a PostgreSQL client's session to its consistency. The placement checks a server when the
- * session takes a connection; this class checks it again while the session keeps the connection,
- * and reports the session's writes to the owner of the database.
+ * Holds a PostgreSQL client's session to its consistency. It tells the gate what each request must
+ * see, admits a request only with the gate's permit, and reports the session's writes to the owner
+ * of the database.
  */
+import { background } from '../../base/background.ts'
 import { DEFAULT_CONSISTENCY, type ReadLevel } from '../../base/core/consistency.ts'
 import type { Clock } from '../../base/time/clock.ts'
-import { checkCarried, positionOfWrites } from '../../databases/copies/carried-position.ts'
 import { ClientRecord } from '../../databases/copies/client-record.ts'
-import type { Demand } from '../../databases/copies/fresh-reads.ts'
+import {
+  assertPermit,
+  exempt,
+  type Demand,
+  type Patience,
+  type Permit,
+  type StandingDemand,
+} from '../../databases/copies/gate.ts'
 import type { Database } from '../../databases/database.ts'
 import { positionIn } from '../../engines/postgres/server-positions.ts'
-import { namesLevel, type RouteHints } from '../../sql/hints.ts'
-import type { TakeRequest } from '../links/server-targets.ts'
-import { marksOf } from '../state/statement-text.ts'
-import { background } from '../../base/background.ts'
 import type { StatementKind } from '../../engines/postgres/statements/statement-kinds.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
 import { OLDER_ROWS } from '../../query-protocol/core/older-rows.ts'
 import { laterPosition } from '../../query-protocol/core/position.ts'
+import { namesLevel, type RouteHints } from '../../sql/hints.ts'
+import type { TakeRequest } from '../links/server-targets.ts'
 import type { Request } from '../request.ts'
-import type { Current } from '../transaction.ts'
+import { marksOf } from '../state/statement-text.ts'
 import type { StatementAccess } from '../statement-access.ts'
+import type { Current } from '../transaction.ts'
+import type { Placed } from './route.ts'
+import { SessionPositions } from './session-positions.ts'
 
-type Owner = Database
+type Server = Pick<Placed, 'peerId' | 'access' | 'hints' | 'isForData'>
 
-/** The server of a connection that was taken for reads. */
-interface ReadServer {
-  readonly peerId: string
-  readonly hints: Partial<RouteHints>
-  /** The connection is only asked about the server itself. */
-  readonly readsNoData: boolean
-}
-
-/** The role and read level of the session's server, for one epoch of its database. */
+/** The role of the session's server, for one epoch of its database. */
 interface Place {
-  readonly owner: Owner
+  readonly owner: Database
   readonly epoch: number
-  readonly isPrimary: boolean
-  /** The level of the reads that the connection was taken for; null if it is for writes. */
+  /** Set for the primary, and serves each request there. */
+  readonly ofPrimary: Permit | null
+  /** The level of the reads that the connection was taken for; null if it is for none. */
   readonly level: ReadLevel | null
   readonly recordsReads: boolean
   /** The last transaction's demand, which serves the next one with the same hints. */
-  demand?: Demand & { readonly hints: Partial<RouteHints>; readonly mayWrite: boolean }
+  last?: { readonly hints: Partial<RouteHints>; readonly demand: StandingDemand }
 }
 
 export interface SessionConsistencyDeps {
-  readonly owner: () => Owner
+  readonly owner: () => Database
   readonly statements: StatementAccess
-  readonly current: Readonly<Current>
+  readonly current: Pick<Current, 'transaction' | 'isStrict'>
   readonly notify: (notice: ReportFields) => void
   readonly clock: Clock
 }
@@ -60,116 +61,186 @@ const OLDER_ROWS_REPORT: ReportFields = {
   H: OLDER_ROWS.nextStep,
 }
 
+const NO_SERVER: Server = { peerId: '', access: 'write', hints: {}, isForData: false }
+
 export class SessionConsistency {
   readonly #deps: SessionConsistencyDeps
+  readonly #owner: () => Database
+  readonly #record = new ClientRecord()
+  readonly positions: SessionPositions
+  #server = NO_SERVER
+  #known: Place | null = null
+  /** The last permit that the gate has checked. */
+  #permit: Permit | null = null
   /** Whether the current transaction has sent the primary more than a replica could run. */
   #hasWritten = false
   #batches = 0
-  readonly #owner: () => Owner
-  #server: ReadServer | null = null
-  #known: Place | null = null
   /** Whether the server has been sent statements that may commit something. */
   #isWriting = false
   /** The position that follows the answer to the batch under way; `none` if it commits nothing. */
   #commit: Promise<string | null> | 'none' | null = null
-  readonly #record = new ClientRecord()
+  #writeCommits = 0
   /** Whether the session's server may lack what it has read at another. */
   #lacksSeen = false
+  /** The same for the primary, which stays so only for the request that has found it out. */
+  #isHidden = false
   #isWarned = false
-  /** The last value of `reedbase.after`, and the position that all later reads must see. */
-  #carried: { readonly text: string; readonly position: string } | null = null
-  /** The replica that is known to have that position, in one epoch. */
-  #carriedAt = ''
 
   constructor(deps: SessionConsistencyDeps) {
     this.#deps = deps
     this.#owner = deps.owner
+    this.positions = new SessionPositions({ ...deps, record: this.#record })
+  }
+
+  /** The place of the session's server. */
+  get peerId(): string {
+    return this.#server.peerId
   }
 
   get #place(): Place {
     const known = this.#known
     if (known !== null && known.epoch === known.owner.epoch) return known
-    const [owner, server] = [this.#owner(), this.#server]
-    const isPrimary = server === null || owner.isPrimaryAt(server.peerId)
-    const level = server && owner.consistencyOf(server.hints)
-    const recordsReads = !isPrimary && owner.recordsReads
-    return (this.#known = { owner, epoch: owner.epoch, isPrimary, level, recordsReads })
+    const [owner, { peerId, access, hints, isForData }] = [this.#owner(), this.#server]
+    const isPrimary = access === 'write' || owner.isPrimaryAt(peerId)
+    return (this.#known = {
+      owner,
+      epoch: owner.epoch,
+      ofPrimary: isPrimary ? exempt(peerId, 'primary') : null,
+      level: access === 'read' && isForData ? owner.consistencyOf(hints) : null,
+      recordsReads: !isPrimary && owner.recordsReads,
+    })
   }
 
   get #mayWrite(): boolean {
     return this.#deps.current.transaction.movable === 'may-write'
   }
 
-  /** Whether reads must see every commit, because the transaction may write what it has read. */
-  get isStrict(): boolean {
-    return this.#mayWrite && this.#owner().settings.transactionReads !== 'session'
+  /** Whether `SessionPositions.judge` must come before the next transaction. */
+  get isInDoubt(): boolean {
+    return this.positions.isInDoubt(this.#place.owner)
   }
 
-  /** Returns the hints with the level that the current transaction needs. */
-  hintsFor(hints: Partial<RouteHints>): Partial<RouteHints> {
-    return this.isStrict ? { ...hints, consistency: 'strong' } : hints
-  }
-
-  isNewAfter(text: string): boolean {
-    return text !== this.#carried?.text
-  }
-
-  /** Lets all later reads see a position from another session. @throws MeshError */
-  async takeAfter(text: string): Promise<void> {
-    const position = laterPosition(this.#floor, await checkCarried(this.#owner(), text))
-    if (position !== this.#floor) this.#carriedAt = ''
-    this.#carried = { text, position }
-  }
-
-  /** After a failover, the new primary defines what exists. */
-  get #floor(): string {
-    const position = this.#carried?.position ?? ''
-    return this.#owner().reads.positions.isSuperseded(position) ? '' : position
+  /** Whether a read needs nothing but its permit. */
+  get takesPlainRead(): boolean {
+    return !this.hasComeBack && !this.wantsPosition && !this.isInDoubt
   }
 
   /** Returns a position that covers the session's commits and what it carries. @throws MeshError */
   async position(): Promise<string> {
-    const record = this.#record
-    if (record.pending !== null) record.handlePosition(await positionOfWrites(this.#owner()))
+    const position = await this.positions.shown()
     // A function may have written in the open block, so the next position is asked for anew.
-    if (this.#isWriting) record.pending = { peerId: '', atMs: this.#deps.clock.nowMs() }
-    return laterPosition(record.position, this.#floor)
+    if (this.#isWriting) this.#record.pending = { peerId: '', atMs: this.#deps.clock.nowMs() }
+    return position
   }
 
-  async forRead(hints: Partial<RouteHints>): Promise<Pick<TakeRequest, 'hints' | 'after'>> {
-    const terms = await this.#withOwnWrites(hints)
-    const floor = this.#floor
-    return floor === '' ? terms : { ...terms, after: laterPosition(terms.after ?? '', floor) }
+  // The gate
+
+  /** Returns a permit for the session's server if that needs no question. */
+  permit(): Permit | null {
+    const place = this.#place
+    if (place.ofPrimary !== null) return place.ofPrimary
+    const demand = this.#knownDemand(place)
+    return demand && place.owner.reads.gate.atOnce(demand, this.#permit)
   }
 
-  /** A session that accepts old data still sees its own writes. */
-  async #withOwnWrites(hints: Partial<RouteHints>): Promise<Pick<TakeRequest, 'hints' | 'after'>> {
-    const owner = this.#owner()
-    if (this.isStrict) return { hints: this.hintsFor(hints) }
-    const known = this.#record.pending === null ? this.#record.position : null
-    if (known === '' || owner.consistencyOf(hints) !== 'eventual') return { hints }
-    const after = await owner.reads.positions.written(known)
-    if (after === null) return { hints: { ...hints, consistency: DEFAULT_CONSISTENCY } }
-    this.#record.handlePosition(after)
-    return { hints, after }
+  /** Calls back with a permit if the replica has what a read must see, or gets it in a moment. */
+  confirm(finish: (permit: Permit | null) => void): void {
+    const place = this.#place
+    const { gate } = place.owner.reads
+    const demand = this.#knownDemand(place)
+    if (demand !== null) return gate.soon(demand, this.#permit, finish)
+    const ask = (found: Demand): void => gate.soon(gate.standing(found), this.#permit, finish)
+    background(this.#findDemand().then(ask), () => finish(null))
   }
+
+  /** Waits longer than `confirm`, for a session that cannot simply leave its server. */
+  async catchUp(patience: Patience): Promise<Permit | null> {
+    return await this.#owner().reads.gate.until(await this.#findDemand(), patience, this.#permit)
+  }
+
+  /** Returns the terms on which the current transaction is placed as a read. */
+  async forRead(): Promise<Pick<TakeRequest, 'hints' | 'after'>> {
+    const hints = this.#deps.current.transaction.level
+    const { level, after } = await this.#findDemand()
+    const isRaised = level !== this.#owner().consistencyOf(hints)
+    return {
+      hints: isRaised ? { ...hints, consistency: DEFAULT_CONSISTENCY } : hints,
+      after: after === '' ? undefined : after,
+    }
+  }
+
+  /** Returns the placement's permit if it is for all that the current transaction must see. */
+  accept(permit: Permit | null): Permit | null {
+    const demand = permit && this.#knownDemand(this.#place)
+    return demand !== null && permit?.meets(demand) === true ? permit : null
+  }
+
+  /** Null if the position of the session's own writes is needed, and not known. */
+  #knownDemand(place: Place): StandingDemand | null {
+    const { last, owner } = place
+    const hints = this.#deps.current.transaction.level
+    const level = last?.hints === hints ? last.demand.level : owner.consistencyOf(hints)
+    // Every other level covers all writes through this node.
+    const written = level === 'eventual' ? this.positions.written : ''
+    if (written === null) return null
+    const { carried } = this.positions
+    const after = carried === '' ? written : laterPosition(written, carried)
+    if (last?.hints === hints && last.demand.after === after) return last.demand
+    const { peerId } = this.#server
+    const maxStalenessMs = hints.maxStalenessMs ?? null
+    const demand = owner.reads.gate.standing({ peerId, level, maxStalenessMs, after })
+    place.last = { hints, demand }
+    return demand
+  }
+
+  async #findDemand(): Promise<Demand> {
+    const known = this.#knownDemand(this.#place)
+    if (known !== null) return known
+    const written = await this.positions.findWritten()
+    return {
+      peerId: this.#server.peerId,
+      level: written === null ? DEFAULT_CONSISTENCY : 'eventual',
+      maxStalenessMs: this.#deps.current.transaction.level.maxStalenessMs ?? null,
+      after: laterPosition(written ?? '', this.positions.carried),
+    }
+  }
+
+  isLagging(): boolean {
+    return this.#owner().reads.isLagging(this.#server.peerId)
+  }
+
+  // Reads that go back
 
   /** Compares a server with those that the session has read at. Null if that needs no wait. */
-  beforeReadsAt({ peerId, hints, readsNoData }: ReadServer): Promise<unknown> | null {
+  beforeReadsAt(peerId: string): Promise<unknown> | null {
+    const [owner, { hints }] = [this.#owner(), this.#deps.current.transaction.wishes]
     this.#lacksSeen = false
-    if (readsNoData || namesLevel(hints)) return null
-    const owner = this.#owner()
+    if (namesLevel(hints) || owner.isPrimaryAt(peerId)) return null
     const doubt = owner.reads.lacksSeen(this.#record, peerId, owner.consistencyOf(hints))
     return doubt?.then((lacks) => (this.#lacksSeen = lacks)) ?? null
   }
 
-  /** Whether `confirm` alone can tell that the last reads' server still serves after a write. */
-  mayReturnAfterWrite(hints: Partial<RouteHints>): boolean {
-    return !this.#lacksSeen && this.#owner().consistencyOf(hints) !== 'eventual'
+  /** The same for a session that is back at the primary. */
+  beforePrimary(): Promise<unknown> | null {
+    const { owner, ofPrimary } = this.#place
+    if (ofPrimary === null || !this.#record.hasReadAtReplica) return null
+    const doubt = owner.reads.primaryLacksSeen(this.#record)
+    return doubt?.then((lacks) => (this.#isHidden = lacks)) ?? null
   }
 
-  /** The session has a new connection: for reads at this server, or else for writes. */
-  handleTaken(server: ReadServer | null): void {
+  get hasComeBack(): boolean {
+    return this.#record.hasReadAtReplica && this.#place.ofPrimary !== null
+  }
+
+  /** Whether the gate alone can tell that the last reads' server still serves after a write. */
+  get mayReturnAfterWrite(): boolean {
+    return !this.#lacksSeen
+  }
+
+  // What the session sends and gets
+
+  /** The session has a new connection. */
+  handleTaken(server: Server): void {
     this.#server = server
     this.#known = null
     this.#isWriting = false
@@ -177,27 +248,34 @@ export class SessionConsistency {
 
   /** Messages go to the server. At the primary, even a read may write through a function. */
   handleSent(): void {
-    this.#isWriting = this.#place.isPrimary
+    this.#isWriting = this.#place.ofPrimary !== null
     this.#commit = null
   }
 
-  /** The client's statements go to the server. On a connection for writes, any query may be one. */
-  handleStatements(request: Request): void {
-    const { owner, isPrimary } = this.#place
+  /** All statements of the client pass here on their way to its server. */
+  admit(request: Request, permit: Permit | null): void {
+    const { peerId, access } = this.#server
+    assertPermit(permit, peerId)
+    const { owner, ofPrimary } = this.#place
+    const isPrimary = ofPrimary !== null
+    const { current, notify, clock } = this.#deps
     this.#batches++
     if (isPrimary && this.#mayWrite) this.#hasWritten ||= !this.#onlyReads(request)
-    const mayGoBack =
-      !isPrimary &&
-      (this.#lacksSeen ||
-        (this.#readsLatest && owner.reads.hasLostSightAt(this.#server?.peerId ?? '')))
-    const isInDoubt = mayGoBack && !this.isStrict
-    if (isInDoubt && !this.#isWarned) this.#deps.notify(OLDER_ROWS_REPORT)
+    if (!isPrimary && typeof permit.basis !== 'string') {
+      this.#permit = permit
+      this.#record.hasReadAtReplica ||= !namesLevel(current.transaction.wishes.hints)
+    }
+    const isInDoubt = isPrimary
+      ? this.#isHidden
+      : (this.#lacksSeen || (this.#readsLatest && owner.reads.hasLostSightAt(peerId))) &&
+        !current.isStrict
+    if (isInDoubt && !this.#isWarned) notify(OLDER_ROWS_REPORT)
     this.#isWarned = isInDoubt
+    this.#isHidden = false
     if (this.#record.pending !== null) return
-    const takesWrites = isPrimary && (this.#server === null || this.#mayWrite || this.#readsLatest)
+    const takesWrites = isPrimary && (access === 'write' || this.#mayWrite || this.#readsLatest)
     if (!takesWrites || request.texts.run?.every(onlySetsUp) === true) return
-    const peerId = owner.primary?.peerId ?? ''
-    this.#record.pending = { peerId, atMs: this.#deps.clock.nowMs() }
+    this.#record.pending = { peerId: owner.primary?.peerId ?? '', atMs: clock.nowMs() }
   }
 
   /** A text that is not known yet counts as a write. */
@@ -219,15 +297,13 @@ export class SessionConsistency {
   }
 
   get #readsLatest(): boolean {
-    return (
-      this.#server?.readsNoData === false && !this.#hasWritten && this.#place.level === 'latest'
-    )
+    return !this.#hasWritten && this.#place.level === 'latest'
   }
 
   /** Whether it pays to find out what the next batch commits. */
   get wantsPosition(): boolean {
-    const { owner, isPrimary } = this.#place
-    return isPrimary && owner.reads.positions.wantsPositions && !this.#readsLatest
+    const { owner, ofPrimary } = this.#place
+    return ofPrimary !== null && owner.reads.positions.wantsPositions && !this.#readsLatest
   }
 
   /** Takes the answer to `POSITION_VALUE_QUERY` after the batch that was just sent, or `none`. */
@@ -239,82 +315,28 @@ export class SessionConsistency {
         : answer.then((value) => positionIn(value?.split(' ') ?? [], system))
   }
 
-  /** Call it before anything is sent to the client, since any answer may report a commit. */
-  handleAnswer(): void {
+  /**
+   * Call it before anything is sent to the client, since any answer may report a commit.
+   * `writeCommits` counts those that the server has called writes.
+   */
+  handleAnswer(writeCommits = this.#writeCommits): void {
     const { owner, recordsReads } = this.#place
-    const server = this.#server
+    const isWrite = writeCommits !== this.#writeCommits
+    this.#writeCommits = writeCommits
     if (!this.#isWriting) {
-      if (server !== null && recordsReads) owner.reads.handleRead(this.#record, server.peerId)
+      if (recordsReads) owner.reads.handleRead(this.#record, this.#server.peerId)
     } else if (this.#commit === 'none') owner.handleSeenAt(owner.primary?.peerId ?? '')
     else if (this.#readsLatest) owner.reads.positions.handleSeen(true)
-    else if (this.#commit === null) owner.handleWritten()
-    else owner.reads.positions.handleWrittenAt(this.#commit)
+    else {
+      if (this.#commit === null) owner.handleWritten()
+      else owner.reads.positions.handleWrittenAt(this.#commit)
+      this.positions.handleAnswer(owner, isWrite)
+    }
   }
 
   /** The server has answered everything, and no transaction is open. */
   handleIdle(): void {
     this.#isWriting = this.#hasWritten = false
-  }
-
-  /** Whether the server is known to have what a read must see now. */
-  isConfirmed(): boolean {
-    const place = this.#place
-    if (place.isPrimary) return true
-    if (this.#carried !== null && this.#mayLackFloor(place)) return false
-    const { peerId, level, asksPrimary } = this.#demandAt(place)
-    const { reads } = place.owner
-    const position = asksPrimary ? null : reads.knownRequiredAt(peerId, level)
-    return position !== null && reads.progress.hasReached(peerId, position)
-  }
-
-  #mayLackFloor(place: Place): boolean {
-    return this.#server?.readsNoData === false && this.#carriedAt !== this.#keyOf(place)
-  }
-
-  #keyOf({ epoch }: Place): string {
-    return `${epoch} ${this.#server?.peerId}`
-  }
-
-  isLagging(): boolean {
-    return this.#server !== null && this.#owner().reads.isLagging(this.#server.peerId)
-  }
-
-  /** The transaction's level may have risen since its server was chosen. */
-  #demandAt(place: Place): Demand {
-    const { wishes, movable } = this.#deps.current.transaction
-    const { demand, owner } = place
-    const mayWrite = movable === 'may-write'
-    if (demand?.hints === wishes.hints && demand.mayWrite === mayWrite) return demand
-    const { peerId, readsNoData } = this.#server as ReadServer
-    const { hints } = wishes
-    const level = this.isStrict ? 'strong' : readsNoData ? 'eventual' : owner.consistencyOf(hints)
-    const asksPrimary = owner.reads.asksPrimary(peerId, level)
-    place.demand = { peerId, level, asksPrimary, hints, mayWrite }
-    return place.demand
-  }
-
-  /** Finds out whether the replica has what a read must see now, or gets it within a moment. */
-  confirm(finish: (isFresh: boolean) => void): void {
-    const place = this.#place
-    const demand = this.#demandAt(place)
-    const { reads } = place.owner
-    if (this.#carried === null || !this.#mayLackFloor(place)) return reads.confirm(demand, finish)
-    const key = this.#keyOf(place)
-    const confirmRest = (hasFloor: boolean): void => {
-      if (!hasFloor) return finish(false)
-      this.#carriedAt = key
-      reads.confirm(demand, finish)
-    }
-    background(reads.reaches(demand.peerId, this.#floor).then(confirmRest), () => finish(false))
-  }
-
-  /** Waits longer than `confirm`, for a session that cannot simply leave its server. */
-  async catchUp(limits: Parameters<Owner['reads']['untilReadableAt']>[2]): Promise<boolean> {
-    const { peerId, level } = this.#demandAt(this.#place)
-    return await this.#owner().reads.untilReadableAt(peerId, level, {
-      ...limits,
-      after: this.#floor,
-    })
   }
 }
 

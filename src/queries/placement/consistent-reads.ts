@@ -1,5 +1,5 @@
 /**
- * Holds reads to their consistency. The owner of the database says which position a copy must have;
+ * Holds reads to their consistency. The gate says which position a copy must have;
  * the read carries it to the copy as `after`, like the position of a session's own write. A copy
  * that is behind refuses the read, and own-writes.ts passes it on.
  */
@@ -7,22 +7,20 @@ import type { ReadLevel } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 import type { ClientRecord } from '../../databases/copies/client-record.ts'
+import type { Demand, Permit } from '../../databases/copies/gate.ts'
 import { OLDER_ROWS } from '../../query-protocol/core/older-rows.ts'
 import type { Database } from '../../databases/database.ts'
-import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
-import { behindError, copyBehind, isAfterWrite } from './own-writes.ts'
-import { ANSWER_MS } from './waits.ts'
-
-/** The statement with which clients set a level that has one snapshot for the transaction. */
-const KEEPS_SNAPSHOT = /^SET TRANSACTION ISOLATION LEVEL (?:REPEATABLE READ|SERIALIZABLE)$/i
+import { behindError, copyBehind } from './own-writes.ts'
 
 /** A read of this node's client, at the copy that is to answer it. */
 export interface ReadAtCopy {
   readonly database: Database
   readonly peerId: string
   readonly consistency: ReadLevel
+  /** The limit on staleness, unless the node of the copy checks that itself. */
+  readonly maxStalenessMs?: number | null
   /** Whether another copy may answer instead, so that the read need not wait for one that lags. */
   readonly mayLeave?: boolean
 }
@@ -34,16 +32,41 @@ export interface Reader {
 }
 
 /**
- * Runs a read with the position that its copy must have.
+ * Runs a read with the gate's permit, and with the position that its copy must have.
  * @throws MeshError ERR_TOO_STALE if the copy may not answer, and what `run` throws
  */
-export function withPosition<R extends Pick<QueryRequest, 'after'>, T>(
+export function withPermit<R extends Pick<QueryRequest, 'after'>, T>(
   read: ReadAtCopy,
   request: R,
   signal: AbortSignal,
-  run: (request: R) => Promise<T>,
+  run: (request: R, permit: Permit) => Promise<T>,
 ): Promise<T> {
-  return needsNothing(read) ? run(asItIs(read, request)) : runAfter(read, request, signal, run)
+  const demand = demandOf(read, request.after)
+  const permit = read.database.reads.gate.toCarryAtOnce(demand)
+  return permit === null
+    ? runAfter(read, demand, request, signal, run)
+    : run(asItIs(read, request), permit)
+}
+
+export function demandOf(read: ReadAtCopy, after = ''): Demand {
+  const { peerId, consistency, maxStalenessMs = null } = read
+  return { peerId, level: consistency, maxStalenessMs, after }
+}
+
+/** The refusal of a copy that has no permit for a read. */
+export function refusalOf(read: ReadAtCopy, why: 'behind' | 'too-old'): MeshError {
+  const { database, peerId, consistency, maxStalenessMs } = read
+  const error = behindError(database.name, peerId, consistency)
+  if (why === 'behind') return error
+  return new MeshError(
+    'ERR_TOO_STALE',
+    `no copy of ${database.name} that could take the read is known to have all commits older than ${maxStalenessMs} ms`,
+    {
+      nextStep:
+        'Try again when a replica has caught up or the primary is back, or raise the limit.',
+      details: error.details,
+    },
+  )
 }
 
 /** @throws MeshError ERR_TOO_STALE if a read was sent to the primary, and the writes have moved */
@@ -59,21 +82,23 @@ export async function inOrder(
   run: () => Promise<QueryResponse>,
 ): Promise<QueryResponse> {
   const { reads } = database
-  const isCompared = reader?.isCompared === true && consistency !== 'latest'
+  const isPrimary = database.isPrimaryAt(peerId)
+  const isCompared = reader?.isCompared === true && (isPrimary || consistency !== 'latest')
   const lacks = isCompared ? reads.lacksSeen(reader.record, peerId, consistency) : null
-  const doubt = consistency === 'latest' ? reads.mayGoBackAt(peerId) : lacks
+  const doubt = consistency === 'latest' && !isPrimary ? reads.mayGoBackAt(peerId) : lacks
   const mayGoBack = doubt !== null && (await doubt)
   const response = await run()
   database.handleSeenAt(peerId)
   if (reader !== null) reads.handleRead(reader.record, peerId)
+  if (reader?.isCompared === true && !isPrimary) reader.record.hasReadAtReplica = true
   return mayGoBack ? warned(response) : response
 }
 
-function isWarned({ warnings = [] }: Pick<QueryResponse, 'warnings'>): boolean {
+export function isWarned({ warnings = [] }: Pick<QueryResponse, 'warnings'>): boolean {
   return warnings.includes(OLDER_ROWS)
 }
 
-function warned(response: QueryResponse): QueryResponse {
+export function warned(response: QueryResponse): QueryResponse {
   if (isWarned(response)) return response
   return { ...response, warnings: [OLDER_ROWS, ...(response.warnings ?? [])] }
 }
@@ -100,63 +125,6 @@ export async function atPrimary(
   throw behindError(database.name, peerId, consistency)
 }
 
-/**
- * Holds the statements of a read-only transaction to its consistency. Each one may see newer
- * commits, but cannot leave the copy where the transaction began, so it waits there.
- */
-export class TransactionReads {
-  readonly #read: ReadAtCopy
-  #wasWarned: boolean
-  /** `next`: the next statement takes the snapshot that all later ones read. */
-  #checks: 'each' | 'next' | 'none'
-
-  constructor(read: ReadAtCopy, begun: Pick<QueryResponse, 'warnings'>) {
-    this.#wasWarned = isWarned(begun)
-    this.#read = read
-    // A transaction on DuckDB stays on the state that its begin was placed for.
-    this.#checks = read.database.engineKindAt(read.peerId) === 'duckdb' ? 'none' : 'each'
-  }
-
-  /** Runs a statement. A snapshot keeps its warning, even when its copy has caught up. */
-  async run(reader: Reader | null, run: () => Promise<QueryResponse>): Promise<QueryResponse> {
-    const response = await inOrder(this.#read, reader, run)
-    this.#wasWarned = isWarned(response) || (this.#wasWarned && this.#checks === 'none')
-    return this.#wasWarned ? warned(response) : response
-  }
-
-  /** Null if the statement may run at once. @throws MeshError ERR_TOO_STALE, from the promise */
-  admit({ sql, timeoutMs }: QueryRequest, signal: AbortSignal): Promise<void> | null {
-    if (this.#checks === 'none') return null
-    if (KEEPS_SNAPSHOT.test(sql)) {
-      this.#checks = 'next'
-      return null
-    }
-    if (!needsNothing(this.#read)) return this.#wait(timeoutMs - ANSWER_MS, signal)
-    this.#handleAdmitted()
-    return null
-  }
-
-  async #wait(withinMs: number, signal: AbortSignal): Promise<void> {
-    const { database, peerId, consistency } = this.#read
-    const isReadable = await database.reads.untilReadableAt(peerId, consistency, {
-      withinMs,
-      signal,
-    })
-    signal.throwIfAborted()
-    if (!isReadable) throw behindError(database.name, peerId, consistency)
-    this.#handleAdmitted()
-  }
-
-  #handleAdmitted(): void {
-    if (this.#checks === 'next') this.#checks = 'none'
-  }
-}
-
-/** Whether the copy may answer as it is. */
-function needsNothing({ database, peerId, consistency }: ReadAtCopy): boolean {
-  return database.reads.knownRequiredAt(peerId, consistency) === ''
-}
-
 /** A read without a position. Only a DuckDB primary itself knows whether it still is one. */
 function asItIs<R>({ database, peerId, consistency }: ReadAtCopy, request: R): R {
   const expectsPrimary = consistency === 'latest' && database.isSourceAt(peerId)
@@ -164,22 +132,19 @@ function asItIs<R>({ database, peerId, consistency }: ReadAtCopy, request: R): R
 }
 
 async function runAfter<R extends Pick<QueryRequest, 'after'>, T>(
-  { database, peerId, consistency, mayLeave }: ReadAtCopy,
+  read: ReadAtCopy,
+  demand: Demand,
   request: R,
   signal: AbortSignal,
-  run: (request: R) => Promise<T>,
+  run: (request: R, permit: Permit) => Promise<T>,
 ): Promise<T> {
-  const required = await unlessAborted(database.reads.requiredAt(peerId, consistency), signal)
-  const own = request.after
-  if (required === '') return await run(request)
-  // Only the primary can tell whether a session's write on another timeline has survived.
-  if (required === null || (isAfterWrite(own) && !isSameTimeline(own, required)))
-    throw behindError(database.name, peerId, consistency)
-  if (mayLeave === true && (await database.reads.isTooFarBehind(peerId, required)))
-    throw behindError(database.name, peerId, consistency)
-  const after = laterPosition(required, own ?? '')
+  const { database, peerId, consistency, mayLeave = false } = read
+  const permit = await unlessAborted(database.reads.gate.toCarry(demand, mayLeave), signal)
+  if (typeof permit === 'string') throw refusalOf(read, permit)
+  if (!permit.requiresPosition) return await run(request, permit)
+  const [own, after] = [request.after, permit.position]
   try {
-    return await run({ ...request, after })
+    return await run({ ...request, after }, permit)
   } catch (error) {
     if (copyBehind(error) === peerId) database.reads.progress.handleMissed(peerId)
     // A failover may have lost other clients' commits. That is no error of this read.

@@ -9,6 +9,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 import { SHORT_READ_MS } from '../routing/core/estimate/paces.ts'
+import type { Review } from '../routing/core/held-copy.ts'
 import type { StayReason } from '../routing/core/stay-reasons.ts'
 import type { ReadTimes } from '../routing/read-times.ts'
 import { QUEUE_MOVE_MS, type OpenSession, type OpenSessions } from './open-sessions.ts'
@@ -40,7 +41,7 @@ export interface Split extends Answer {
 
 /** Whether a session leaves its copy. It holds for transactions of about the same size. */
 export interface Verdict extends Answer, Size {
-  readonly moves: boolean
+  readonly outcome: Review['outcome']
   /** Why reads that may move run at that copy; null if they have moved. */
   readonly stay: StayReason | null
 }
@@ -131,7 +132,14 @@ export class DatabaseReview {
             ? DETOUR_MS
             : ROUND_MS
     const { costMs, statements } = size
-    return { moves: false, stay, costMs, statements, epoch, untilMs: this.#clock.nowMs() + forMs }
+    return {
+      outcome: 'stay',
+      stay,
+      costMs,
+      statements,
+      epoch,
+      untilMs: this.#clock.nowMs() + forMs,
+    }
   }
 
   /**
@@ -141,8 +149,9 @@ export class DatabaseReview {
   verdictOn(reader: Reader, peerId: string, last: Verdict, followsQueue: boolean): Verdict {
     const { owner } = this
     const { nowMs } = reader
-    if (last.moves) return last
-    if (followsQueue && this.#sessions.leavesQueue(reader, peerId)) return { ...last, moves: true }
+    if (last.outcome !== 'stay') return last
+    if (followsQueue && this.#sessions.leavesQueue(reader, peerId))
+      return { ...last, outcome: 'move' }
     const isSlow = this.#readTimes.slownessOf(owner, peerId, nowMs) !== null
     if (!isSlow && this.#holds(last, reader, nowMs)) return last
     const { hints, costMs, statements, chances } = reader
@@ -152,15 +161,22 @@ export class DatabaseReview {
     const known = isCommon ? this.#stays.get(key) : undefined
     if (known !== undefined && this.#holds(known, reader, nowMs)) return known
     const session = { ...reader, random: chances.draw(nowMs) }
-    const { moves, stay, isForQueue, isByChance } = this.#sessions.review(session, {
+    const { outcome, stay, isForQueue, isByChance } = this.#sessions.review(session, {
       peerId,
       leavesFor,
     })
     const roundMs = this.#awaitsUnsent(stay) ? UNSENT_MS : ROUND_MS
     // The spread keeps sessions with verdicts of their own from moving all at once.
-    const isShared = isCommon && !moves && isByChance !== true
+    const isShared = isCommon && outcome === 'stay' && isByChance !== true
     const forMs = isShared ? (isForQueue ? QUEUE_MOVE_MS : roundMs) : roundMs * (1 + Math.random())
-    const verdict = { moves, stay, costMs, statements, epoch: owner.epoch, untilMs: nowMs + forMs }
+    const verdict = {
+      outcome,
+      stay,
+      costMs,
+      statements,
+      epoch: owner.epoch,
+      untilMs: nowMs + forMs,
+    }
     if (isShared) this.#stays.set(key, verdict)
     return verdict
   }

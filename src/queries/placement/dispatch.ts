@@ -195,7 +195,15 @@ export class Dispatch {
 
   #visit({ request, hints }: Attempted, { level }: Plan, peerId: string): Visit {
     const database = this.#deps.databases.get(request.database)
-    return { database, peerId, hints, consistency: level, mayLeave: !namesPlace(hints) }
+    const { maxStalenessMs } = hints
+    return {
+      database,
+      peerId,
+      hints,
+      consistency: level,
+      maxStalenessMs,
+      mayLeave: !namesPlace(hints),
+    }
   }
 
   /** A session has written, or may have. The owner of the database must hear of it, too. */

@@ -69,7 +69,7 @@ export class OpenSessions {
   /** Whether a session should leave its copy's queue before its next read. */
   leavesQueue(session: OpenSession, peerId: string): boolean {
     if (!this.isBusy(peerId) || this.#awaitsTurn(session)) return false
-    return this.review(session, { peerId, leavesFor: 'queue' }).moves
+    return this.review(session, { peerId, leavesFor: 'queue' }).outcome === 'move'
   }
 
   /** Decides whether a session should take a new connection for its next read. */
@@ -77,7 +77,7 @@ export class OpenSessions {
     const { databases, clock } = this.#deps
     const review = this.#router.review(questionOf(session, 'read'), held)
     if (review.isForQueue !== true) return review
-    if (this.#awaitsTurn(session)) return { ...review, moves: false }
+    if (this.#awaitsTurn(session)) return { ...review, outcome: 'stay' }
     this.#movedMs.set(databases.get(session.database), clock.nowMs())
     return review
   }

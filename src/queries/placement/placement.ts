@@ -3,6 +3,7 @@
  * copy (dispatch.ts), and differ only in what they do there.
  */
 import { anySignal } from '../../base/any-signal.ts'
+import { assertPermit, exempt, type Permit } from '../../databases/copies/gate.ts'
 import type { Database } from '../../databases/database.ts'
 import { mayCommit } from '../../query-protocol/write-outcome.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
@@ -11,7 +12,7 @@ import { namesLevel, NO_HINTS, type RouteHints } from '../../sql/hints.ts'
 import { forPeer } from '../routing/forwarded-hints.ts'
 import { Claim } from '../routing/read-balance.ts'
 import { Router } from '../routing/router.ts'
-import { atPrimary, checkPrimary, inOrder, withPosition, type Reader } from './consistent-reads.ts'
+import { atPrimary, checkPrimary, inOrder, withPermit, type Reader } from './consistent-reads.ts'
 import { Dispatch } from './dispatch.ts'
 import { sendRecorded } from './forwarded-writes.ts'
 import { limitsReads, LongVisits } from './long-visits.ts'
@@ -181,18 +182,21 @@ export class Placement {
     const request = connectionFor(asked)
     const { clock } = this.#deps
     const [claim, startedMs] = [new Claim('connecting'), clock.nowMs()]
-    const onceFresh = <T extends { readonly connection: Connection }>(
+    type Answer = Pick<Connected<Connection>, 'connection' | 'permit'> & {
+      route: RouteReport | null
+    }
+    const onceFresh = (
       sent: Routable,
       visit: Visit,
-      run: (covered: Routable) => Promise<T>,
-    ): Promise<T> => {
-      if (access === 'write') return run(sent)
-      const connect = (): Promise<T> => withPosition(visit, sent, signal, run)
+      run: (covered: Routable, permit: Permit | null) => Promise<Answer>,
+    ): Promise<Answer> => {
+      if (access === 'write') return run(sent, null)
+      const connect = (): Promise<Answer> => withPermit(visit, sent, signal, run)
       return mayLeaveReplica(sent, visit)
         ? dropIfSilent(visit, connect, ({ connection }) => asked.release?.(connection))
         : connect()
     }
-    const errand: Errand<Routable, { connection: Connection; route: RouteReport | null }> = {
+    const errand: Errand<Routable, Answer> = {
       signal,
       costMs: asked.costMs,
       statements: asked.statements,
@@ -205,19 +209,19 @@ export class Placement {
       claim,
       deadlineMs: startedMs + asked.timeoutMs,
       here: (sent, visit, route) =>
-        onceFresh(sent, visit, async ({ after }) => {
+        onceFresh(sent, visit, async ({ after }, permit) => {
           if (isAfterWrite(after)) await visit.database.untilLocalHas(after, signal)
-          return { connection: await connectHere(), route }
+          return { connection: await connectHere(), route, permit }
         }),
       there: (sent, visit, { peerId }, { controller }) =>
-        onceFresh(sent, visit, async ({ after = '' }) => {
+        onceFresh(sent, visit, async ({ after = '' }, permit) => {
           if (!(await visit.database.reads.reaches(peerId, after)))
             throw behindError(request.database, peerId, visit.consistency)
           // The peer may have been given up meanwhile. That reason lets the next one try.
           controller.signal.throwIfAborted()
           try {
             const connection = await connectAt(peerId, anySignal([signal, controller.signal]))
-            return { connection, route: null }
+            return { connection, route: null, permit }
           } catch (error) {
             if (!signal.aborted) controller.signal.throwIfAborted()
             throw error
@@ -234,7 +238,7 @@ export class Placement {
           const answer = await this.dispatch.run(errand, covered, lacking)
           const route = answer.route as RouteReport
           const stay = claim.stayAt(route.executedBy.peerId)
-          return { connection: answer.connection, route, stay, isDetour: lacking.size > 0 }
+          return { ...answer, route, stay, isDetour: lacking.size > 0 }
         },
       })
     } finally {
@@ -270,28 +274,41 @@ export class Placement {
     return withTarget(hints, this.#deps.sessions.targetOf(request.database, hints.session, tables))
   }
 
-  /** Runs a request at a copy. The entry node holds a read to its consistency. */
+  /** Runs a request at a copy. This is the only way there, and a read takes it with a permit. */
   #consistently(
     visit: Visit,
     request: QueryRequest,
     signal: AbortSignal,
-    run: Run,
+    send: Run,
   ): Promise<QueryResponse> {
-    if (request.access === 'write') return run(request)
+    if (request.access === 'write') return send(request)
     const { database, peerId, hints, consistency } = visit
     const isHere = peerId === this.#deps.self.peerId
-    if (request.visited.length > 0) checkPrimary(database, peerId, request)
+    const isForwarded = request.visited.length > 0
+    if (isForwarded) checkPrimary(database, peerId, request)
     // The entry node takes this copy for the primary, which it may have ceased to be.
     const isUnchecked =
       hints.consistency === 'strong' && isHere && database.local?.engine.kind === 'duckdb'
-    if (request.visited.length > 0 && !isUnchecked) return run(request)
-    const reader = this.readerOf(database, request, hints)
-    const ordered: Run =
-      isHere && reader === null ? run : (sent) => inOrder(visit, reader, () => run(sent))
-    if (consistency === 'strong' && database.isSourceAt(peerId))
-      return isHere
-        ? atPrimary(visit, request, signal, run)
-        : ordered({ ...request, hints: { ...request.hints, consistency: 'strong' } })
-    return withPosition(visit, request, signal, ordered)
+    const isOrdered = !isForwarded || isUnchecked
+    const reader = isOrdered ? this.readerOf(database, request, hints) : null
+    const run = (sent: QueryRequest, permit: Permit): Promise<QueryResponse> => {
+      assertPermit(permit, peerId)
+      const isPlain = !isOrdered || (isHere && reader === null)
+      return isPlain ? send(sent) : inOrder(visit, reader, () => send(sent))
+    }
+    // The node that runs a read knows the age of its copy best.
+    const checksAge =
+      hints.maxStalenessMs !== null && (isHere || database.listedAt(peerId) !== undefined)
+    const read =
+      checksAge || hints.maxStalenessMs === null ? visit : { ...visit, maxStalenessMs: null }
+    if (!isOrdered)
+      return checksAge
+        ? withPermit({ ...read, consistency: 'eventual' }, request, signal, run)
+        : run(request, exempt(peerId, 'forwarded'))
+    if (consistency !== 'strong' || !database.isSourceAt(peerId))
+      return withPermit(read, request, signal, run)
+    if (isHere) return atPrimary(visit, request, signal, send)
+    const strong = { ...request, hints: { ...request.hints, consistency: 'strong' } } as const
+    return run(strong, exempt(peerId, 'primary'))
   }
 }

@@ -1,6 +1,7 @@
 /** The dependencies of the placement, and the requests that it places. */
 import type { MeshError } from '../../base/errors.ts'
 import type { StreamRemote } from '../../base/streams/streams.ts'
+import type { Permit } from '../../databases/copies/gate.ts'
 import type { Access } from '../../engines/engine.ts'
 import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
 import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
@@ -86,6 +87,8 @@ export interface Connected<Connection> {
   readonly stay: StayReason | null
   /** Whether a better copy was passed over because it was behind. */
   readonly isDetour: boolean
+  /** The permit for a read at that copy. Null for a write. */
+  readonly permit: Permit | null
 }
 
 export type Answer = Pick<QueryResponse, 'route' | 'transport'>

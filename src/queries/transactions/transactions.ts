@@ -23,7 +23,8 @@ import type { QueryRequest, RouteReport, TransactionStep } from '../../query-pro
 import { TransactionTable, type TransactionOptions } from './core/transaction-table.ts'
 import { OpenTransactions, type OpenTransactionsDeps } from './open-transactions.ts'
 import { noSuchTransaction } from './engine-transactions.ts'
-import { TransactionReads, type Reader } from '../placement/consistent-reads.ts'
+import type { Reader } from '../placement/consistent-reads.ts'
+import { TransactionReads } from '../placement/transaction-reads.ts'
 import { askingPosition, recordCommit } from '../placement/forwarded-writes.ts'
 import { type PeerTarget, sendTo } from '../placement/peer-attempt.ts'
 import type { Placement } from '../placement/placement.ts'
@@ -112,14 +113,14 @@ export class Transactions {
       throw lost?.owner === context.remote ? lost.loss : noSuchTransaction()
     }
     refuseHints(request.sql)
-    const waiting = step === 'statement' ? pinned.reads?.admit(request, context.signal) : null
-    if (waiting) await waiting
+    const { reads, reader, target } = pinned
+    const asked = step === 'statement' ? (reads?.admit(request, context.signal) ?? null) : null
+    const permit = asked instanceof Promise ? await asked : asked
     const owner = this.#deps.databases.get(request.database)
     const isAtWorker = step === 'statement' && pinned.target === null && owner.isWorker
     if (isAtWorker && (await owner.needsCoordinator(request.sql))) throw workerError(owner.name)
     const run = (): Promise<QueryResponse> => this.#handleStep(id, pinned, step, request, context)
-    const { reads, reader, target } = pinned
-    if (step === 'statement' && reads !== null) return await reads.run(reader, run)
+    if (reads !== null && permit !== null) return await reads.run(request, permit, reader, run)
     const response = await run()
     if (step === 'statement' && target !== null) owner.handleSeenAt(target.peerId)
     // A commit covers what its transaction has read at the primary, but a rollback does not.
@@ -210,7 +211,12 @@ export class Transactions {
     const reads =
       access === 'read' && request.visited.length === 0
         ? new TransactionReads(
-            { database: owner, peerId, consistency: owner.consistencyOf(hints) },
+            {
+              database: owner,
+              peerId,
+              consistency: owner.consistencyOf(hints),
+              maxStalenessMs: hints.maxStalenessMs,
+            },
             response,
           )
         : null

@@ -102,8 +102,9 @@ async function chooseCopy(
   if (follower !== undefined) {
     const { peerId } = follower ?? peers.self
     const limits = { withinMs: CATCH_UP_MS, signal }
+    const demand = { peerId, level: 'strong', maxStalenessMs: null, after: '' } as const
     const isCurrent =
-      source !== undefined && (await owner.reads.untilReadableAt(peerId, 'strong', limits))
+      source !== undefined && (await owner.reads.gate.until(demand, limits)) !== null
     if (isCurrent || source === undefined) return { peer: follower, isCurrent }
   }
   if (source !== undefined) return { peer: source, isCurrent: true }

@@ -11,6 +11,10 @@
  * - `NAME commits:POSITION:REPLAYED:ENDED`: which commits may a replica lack that has replayed the
  *   LSN, and at which all transactions below the ID have ended? The response is
  *   `FLUSHED:slow:ID,…`, or with `soon` for a primary that flushes often.
+ * - `NAME fate:POSITION`: has the primary kept this position? `there`, `lost` or `unknown`.
+ * - `NAME staleness:LIMIT`: how old may the copy's data be? Both are in milliseconds.
+ * - `NAME standbys`: how far have the primary's synchronous standbys confirmed its log? The
+ *   response is `FLUSHED:CONFIRMED:flowing`, the same with `stalled`, or `none`.
  *
  * Any other response is `SYSTEM/TIMELINE/LSN`. If there is none, it is empty for the first request
  * and `-` for the others. An older node leaves a request that it does not know empty.
@@ -20,6 +24,7 @@ import {
   type Commits,
   idsIn,
 } from '../../../engines/postgres/commits/recent-commits.ts'
+import type { StandbysAnswer } from '../../../engines/postgres/commits/standbys.ts'
 import {
   parseLsn,
   readPosition,
@@ -37,6 +42,9 @@ export const COMMITTED = 'committed'
 export const SHOWN = 'shown'
 /** Asks for the ID that a PostgreSQL primary would give its next transaction. */
 export const NEXT_TRANSACTION = 'next-transaction'
+export const FATE = 'fate:'
+export const STALENESS = 'staleness:'
+export const STANDBYS = 'standbys'
 export const NO_POSITION = '-'
 export const OVERDUE = 'overdue'
 export const UNSENT = 'unsent'
@@ -56,8 +64,9 @@ export function decodePositionRequest(bytes: Uint8Array): PositionRequest | null
   const [database = '', about = null, ...rest] = Buffer.from(bytes).toString('latin1').split(' ')
   const isKnown =
     about === null ||
-    [COMMITTED, SHOWN, NEXT_TRANSACTION].includes(about) ||
-    readPosition(about) !== null ||
+    [COMMITTED, SHOWN, NEXT_TRANSACTION, STANDBYS].includes(about) ||
+    readPosition(about.startsWith(FATE) ? about.slice(FATE.length) : about) !== null ||
+    /^staleness:\d{1,15}$/.test(about) ||
     decodeCommitQuestion(about) !== null
   return databaseNameForm.test(database) && isKnown && rest.length === 0
     ? { database, about }
@@ -86,6 +95,20 @@ export function decodeCommits(bytes: Uint8Array): Commits | null {
     /^([^:]+):(slow|soon):(\d{1,18}(?:,\d{1,18})*)?$/.exec(text) ?? []
   const flushed = parseLsn(lsn)
   return flushed === null ? null : { ids: idsIn(ids), flushed, isSlowToFlush: pace === 'slow' }
+}
+
+export function encodeStandbys(answer: StandbysAnswer | null): string {
+  if (answer === null || answer === 'none') return answer ?? NO_POSITION
+  const { flushed, confirmed, isStalled } = answer
+  return `${writeLsn(flushed)}:${writeLsn(confirmed)}:${isStalled ? 'stalled' : 'flowing'}`
+}
+
+export function decodeStandbys(text: string): StandbysAnswer | null {
+  if (text === 'none') return text
+  const [first = '', second = '', state] = text.split(':')
+  const [flushed, confirmed] = [parseLsn(first), parseLsn(second)]
+  if (flushed === null || confirmed === null) return null
+  return { flushed, confirmed, isStalled: state === 'stalled' }
 }
 
 /** Null for an empty or malformed response. */

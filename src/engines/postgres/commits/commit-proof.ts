@@ -83,7 +83,7 @@ export class CommitProof {
     if (awaited === this.#awaited) this.#awaited = null
   }
 
-  /** Call it when the replica has restarted, or follows another timeline. */
+  /** Call it when the replica or its primary has restarted, or there is another timeline. */
   forget(): void {
     this.#proven.clear()
     this.#wanted = new Map()

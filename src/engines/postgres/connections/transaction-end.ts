@@ -15,7 +15,7 @@ export async function commitOn(
   const query = positionIn === undefined ? commit : textQuery(`${commit}; ${POSITION_QUERY}`)
   // For several statements `pg` returns several results.
   const results = [await client.query<Array<string | null>>(query)].flat()
-  const position = positionIn?.(results.at(-1)?.rows[0] ?? []) ?? null
+  const position = (await positionIn?.(results.at(-1)?.rows[0] ?? [])) ?? null
   return { command: results[0]?.command ?? '', position }
 }
 
@@ -38,7 +38,7 @@ export async function positionOn(
 ): Promise<string | null> {
   if (positionIn === undefined) return null
   const { rows } = await client.query<Array<string | null>>(textQuery(POSITION_QUERY))
-  return positionIn(rows[0] ?? [])
+  return await positionIn(rows[0] ?? [])
 }
 
 function textQuery(text: string): pg.QueryArrayConfig {

@@ -139,6 +139,7 @@ export class PooledLink implements ServerLink, Holder, SocketUser {
   }
 
   write(messages: Buffer): boolean {
+    if (this.#isOver) return true
     this.#quietSinceMs = null
     this.#isUsed = true
     return writeTo(this.#socket, messages)
@@ -157,6 +158,7 @@ export class PooledLink implements ServerLink, Holder, SocketUser {
   }
 
   cancel(): void {
+    if (this.#isOver) return
     this.#cancelling++
     background(this.#deps.cancel(this.on).finally(() => this.#cancelling--))
   }

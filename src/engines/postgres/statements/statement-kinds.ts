@@ -47,8 +47,13 @@ export interface StatementKind {
   readonly isSavepoint?: true
   /** The statement may set `search_path`, so later names may mean other tables. */
   readonly setsPath?: true
-  /** `takes`: reads tables as they are now. `keeps`: the block has only one snapshot. */
-  readonly snapshot?: 'takes' | 'keeps'
+  /**
+   * Present only for the short list of statements that read no data. One that shows `state`, of its
+   * server or its session, still takes the snapshot of a block that has only one.
+   */
+  readonly shows?: 'nothing' | 'state'
+  /** The isolation that it gives its block. */
+  readonly isolation?: 'one-snapshot' | 'read-committed'
   /** Present if a read-only client may send the statement. */
   readonly harmless?: Harmless | undefined
   /** Called functions. The statement writes if one of them does. */
@@ -71,6 +76,8 @@ const SESSION: StatementKind = {
   functions: [],
   tables: [],
 }
+const CONTROL: StatementKind = { ...SESSION, shows: 'nothing' }
+const SETTING: StatementKind = { ...CONTROL, effect: 'setting' }
 export const WRITE: StatementKind = { ...SESSION, effect: 'write', server: 'primary' }
 
 /** The bit for WITH HOLD in the options of DECLARE. */
@@ -99,8 +106,7 @@ function kindOf(node: unknown, isWhole = false): StatementKind {
     case 'VariableShowStmt':
       // A name with a dot belongs to an application or an extension, and follows the session.
       return {
-        ...SESSION,
-        effect: 'setting',
+        ...SETTING,
         server: String(tree['name']).includes('.') ? 'any' : 'own',
       }
     case 'CopyStmt':
@@ -110,7 +116,6 @@ function kindOf(node: unknown, isWhole = false): StatementKind {
         : {
             ...SESSION,
             effect: 'read',
-            snapshot: 'takes',
             tables: readFacts({ stmts: [{ stmt: node }] }).tables,
           }
     case 'DeclareCursorStmt':
@@ -130,16 +135,19 @@ function kindOf(node: unknown, isWhole = false): StatementKind {
     case 'DiscardStmt':
       // Only the primary has what the session knows of sequences.
       return {
-        ...SESSION,
-        effect: 'setting',
+        ...SETTING,
+        shows: 'state',
         server: tree['target'] === 'DISCARD_SEQUENCES' ? 'primary' : 'any',
       }
     case 'FetchStmt':
+      // A cursor has the snapshot of its DECLARE.
+      return { ...CONTROL, usesCursor: true }
     case 'ClosePortalStmt':
-      return { ...SESSION, usesCursor: true }
+      return { ...SESSION, shows: 'state', usesCursor: true }
     case 'DeallocateStmt':
+      return { ...SESSION, shows: 'state' }
     case 'UnlistenStmt':
-      return SESSION
+      return CONTROL
     default: {
       const facts = readFacts({ stmts: [{ stmt: node }] })
       const { tables, functions, types = [], writes } = facts
@@ -148,7 +156,6 @@ function kindOf(node: unknown, isWhole = false): StatementKind {
         return {
           ...SESSION,
           effect: 'setting',
-          snapshot: 'takes',
           setsConfig: true,
           setsPath: true,
         }
@@ -178,7 +185,7 @@ function kindOfQuery(node: unknown, facts: StatementFacts): StatementKind {
     ...SESSION,
     effect: isDataless ? 'setting' : 'read',
     server,
-    ...(isDataless ? {} : { snapshot: 'takes' }),
+    ...(isDataless && { shows: 'state' }),
     ...(facts.clock && { tie: facts.clock === 'now' ? 'now' : 'clock' }),
     functions,
     tables,
@@ -201,33 +208,34 @@ function kindOfStep(tree: Tree): StatementKind {
       }
     }
     case 'TRANS_STMT_COMMIT':
-      return { ...SESSION, step: 'commit', isChained }
+      return { ...CONTROL, step: 'commit', isChained }
     case 'TRANS_STMT_ROLLBACK':
-      return { ...SESSION, step: 'rollback', isChained }
+      return { ...CONTROL, step: 'rollback', isChained }
     case 'TRANS_STMT_PREPARE':
       return { ...WRITE, step: 'commit' }
     case 'TRANS_STMT_SAVEPOINT':
-      return { ...SESSION, effect: 'setting', isSavepoint: true }
+      return { ...SETTING, isSavepoint: true }
     case 'TRANS_STMT_RELEASE':
     case 'TRANS_STMT_ROLLBACK_TO':
-      return { ...SESSION, effect: 'setting' }
+      return SETTING
     default:
       return WRITE
   }
 }
 
 function kindOfSetting(name: string, values: unknown): StatementKind {
-  if (name === 'search_path') return { ...SESSION, effect: 'setting', setsPath: true }
+  if (name === 'search_path') return { ...SETTING, setsPath: true }
   const modes = modesOf(values, name)
   if (name.endsWith('_read_only') || modes.get('transaction_read_only') === '0') return WRITE
   const isolation = modes.get('transaction_isolation') ?? modes.get('default_transaction_isolation')
   // A snapshot is known only to the server that has exported it.
   if (isolation === 'serializable' || name === 'transaction snapshot')
-    return { ...SESSION, effect: 'setting', server: 'primary' }
+    return { ...SETTING, server: 'primary' }
   // A block with one snapshot cannot move to the primary later, so the load must not move it.
-  if (modes.get('transaction_isolation') === 'repeatable read')
-    return { ...SESSION, effect: 'setting', server: 'own', snapshot: 'keeps' }
-  return { ...SESSION, effect: 'setting', server: isolation === 'repeatable read' ? 'own' : 'any' }
+  const server = isolation === 'repeatable read' ? 'own' : 'any'
+  const isOfBlock = name === 'transaction_isolation' || modes.has('transaction_isolation')
+  if (!isOfBlock || name === 'session characteristics') return { ...SETTING, server }
+  return { ...SETTING, server, isolation: server === 'own' ? 'one-snapshot' : 'read-committed' }
 }
 
 /** Reads the modes of a transaction, or the value of the setting `name`. The last one counts. */

@@ -190,11 +190,12 @@ export class MeshWork {
   }
 
   async #takeAfter(): Promise<void> {
-    if (!this.#requests.hasNewAfter) return
+    const isDoubted = this.#transaction === null && this.#requests.hasDoubtedAfter
+    if (!this.#requests.hasNewAfter && !isDoubted) return
     // A read-only transaction stays on the state with which it has begun.
     if (this.#transaction !== null && this.#schema === null)
       throw new SessionError('25001', `${AFTER} must be set before the transaction's first query`)
-    await this.#requests.takeAfter()
+    await this.#requests.takeAfter(this.#nextSignal())
   }
 
   /** The client has sent something. */
@@ -394,8 +395,11 @@ export class MeshWork {
 
   async #begin(access: 'read' | 'write'): Promise<void> {
     const { timeoutMs, ...begin } = this.#requests.create('BEGIN', [])
-    const { consistency } = this.#settings.hintsOf('')
-    const level = access === 'read' && consistency ? { consistency } : {}
+    const { consistency = null, maxStalenessMs = null } = this.#settings.hintsOf('')
+    const level = access === 'read' && {
+      ...(consistency !== null && { consistency }),
+      ...(maxStalenessMs !== null && { maxStalenessMs }),
+    }
     const hints = { ...level, ...this.#settings.strictHintOf(''), ...this.#lockHints }
     // The timeout of this request would limit the whole transaction, and not one statement.
     const request = { ...begin, access, hints, timeoutMs: TIMEOUT_MS_MAX }

@@ -3,6 +3,7 @@ import { TEMPORARY_MARK } from '../../../sql/hidden-schemas.ts'
 import { toRequest } from '../../../client/request.ts'
 import { SessionPositions } from '../../../client/session-positions.ts'
 import { checkCarried } from '../../../databases/copies/carried-position.ts'
+import type { Database } from '../../../databases/database.ts'
 import { readOnlyTransactionError } from '../../../engines/engine-errors.ts'
 import { isWriteForbidden } from '../../../query-protocol/core/client-rights.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
@@ -19,8 +20,8 @@ export class SessionRequests {
   readonly #deps: EmulationDeps
   readonly #settings: SessionSettings
   readonly #positions = new SessionPositions()
-  /** The last value of `reedbase.after` that has been taken. */
-  #after = ''
+  /** The last value of `reedbase.after` that has been taken, and the primary's history then. */
+  #taken = { after: '', history: '' }
 
   constructor(deps: EmulationDeps, settings: SessionSettings) {
     this.#deps = deps
@@ -33,7 +34,8 @@ export class SessionRequests {
     signal: AbortSignal,
     rights = this.#deps.rights,
   ): Promise<QueryResponse> => {
-    if (this.hasNewAfter) return this.takeAfter().then(() => this.send(request, signal, rights))
+    if (this.hasNewAfter)
+      return this.takeAfter(signal).then(() => this.send(request, signal, rights))
     const { inspection } = this.#deps
     const { isReplicated } = inspection.postgresServers.ownerOf(request.database)
     const send = (asked: QueryRequest): Promise<QueryResponse> =>
@@ -47,15 +49,25 @@ export class SessionRequests {
 
   get hasNewAfter(): boolean {
     const { after } = this.#settings
-    return after !== '' && after !== this.#after
+    return after !== '' && after !== this.#taken.after
+  }
+
+  /** Whether the value has been taken before a failover, and so needs a new verdict. */
+  get hasDoubtedAfter(): boolean {
+    return this.#settings.after !== '' && this.#owner.reads.history !== this.#taken.history
+  }
+
+  get #owner(): Database {
+    return this.#deps.inspection.postgresServers.ownerOf(this.#deps.login.database)
   }
 
   /** Lets all later reads see the position in `reedbase.after`. @throws MeshError */
-  async takeAfter(): Promise<void> {
+  async takeAfter(signal: AbortSignal): Promise<void> {
     const [{ inspection, login }, { after }] = [this.#deps, this.#settings]
-    const position = await checkCarried(inspection.postgresServers.ownerOf(login.database), after)
+    const { history } = this.#owner.reads
+    const position = await checkCarried(this.#owner, after, { clock: inspection.clock, signal })
     this.#positions.raise(login.database, SESSION, position)
-    this.#after = after
+    this.#taken = { after, history }
   }
 
   /**

@@ -1,4 +1,5 @@
 /** Decides whether a session should give up its connection for the copy that a new plan names. */
+import { isTooStale } from '../../../databases/copies/core/staleness.ts'
 import { eligibilityOf, standingNumber } from './candidates.ts'
 import { estimate, measuredOf } from './estimate/estimate.ts'
 import { tieMsOf } from './estimate/soonest.ts'
@@ -15,7 +16,8 @@ export interface HeldCopy {
 }
 
 export interface Review {
-  readonly moves: boolean
+  /** `refuse`: no copy may answer, not even the held one. Its placement gives the error. */
+  readonly outcome: 'stay' | 'move' | 'refuse'
   /** Set if the move rests on the statements that run at this moment, and not on health. */
   readonly isForQueue?: boolean
   /** Set if only a share of such reads leaves, so that another session may get another answer. */
@@ -33,20 +35,24 @@ export function reviewHeld(input: PlanInput, held: HeldCopy): Review {
 
 function compare(plan: Plan, input: PlanInput, { peerId, leavesFor }: HeldCopy): Review {
   const first = firstOf(plan, input.local.peerId)
-  if (first === peerId) return { moves: false, stay: plan.stay }
+  if (first === peerId) return { outcome: 'stay', stay: plan.stay }
   const copies = [input.local, ...input.peers()]
   const [held, planned] = [peerId, first].map((id) => copies.find((copy) => copy.peerId === id))
-  if (held === undefined) return { moves: planned !== undefined, stay: null }
+  if (held === undefined) return { outcome: planned === undefined ? 'stay' : 'move', stay: null }
   const stay = whyStays(held, input)
-  if (planned === undefined) return { moves: false, stay }
+  const { maxStalenessMs } = input.request.hints
+  const isTooOld = maxStalenessMs !== null && isTooStale(held, maxStalenessMs)
+  // A copy that is only full or in doubt still serves the sessions that it has.
+  if (planned === undefined) return { outcome: isTooOld ? 'refuse' : 'stay', stay }
+  if (isTooOld) return { outcome: 'move', stay }
   if (leavesFor === 'any' || (leavesFor === 'better' && isPreferred(planned, held, input)))
-    return { moves: true, stay }
+    return { outcome: 'move', stay }
   const [here, there] = [countAt(held, input), countAt(planned, input)]
   const isBetweenPeers = leavesFor === 'better' && planned !== input.local
   const moves =
     (isBetweenPeers && here >= input.options.reliefRatio * (there + 1)) ||
     isWorthMoving(planned, held, input, leavesFor)
-  return { moves, stay, isForQueue: moves && here > 0 }
+  return { outcome: moves ? 'move' : 'stay', stay, isForQueue: moves && here > 0 }
 }
 
 function countAt({ peerId }: CopyView, { measured }: PlanInput): number {

@@ -1,0 +1,36 @@
+/** Answers the questions of wire/position.ts about the local copy. */
+import type { Database } from '../database.ts'
+import {
+  COMMITTED,
+  decodeCommitQuestion,
+  encodeCommits,
+  encodeStandbys,
+  FATE,
+  NEXT_TRANSACTION,
+  NO_POSITION,
+  OVERDUE,
+  SHOWN,
+  STALENESS,
+  STANDBYS,
+  UNSENT,
+} from './wire/position.ts'
+
+export async function answerAbout(database: Database, about: string | null): Promise<string> {
+  const [{ local }, { positions }] = [database, database.reads]
+  if (about === null) return (await local?.engine.failover?.position()) ?? ''
+  if (about === NEXT_TRANSACTION)
+    return (await local?.engine.failover?.nextTransaction?.()) ?? NO_POSITION
+  if (about === SHOWN)
+    return (await positions.shownHere()) ?? (positions.isOverdueHere ? OVERDUE : NO_POSITION)
+  if (about === COMMITTED) return (await positions.committedHere()) ?? NO_POSITION
+  if (about === STANDBYS) return encodeStandbys((await local?.standbys()) ?? null)
+  if (about.startsWith(FATE)) return (await local?.fateOf(about.slice(FATE.length))) ?? 'unknown'
+  if (about.startsWith(STALENESS)) {
+    const ageMs = (await local?.measureStaleness(Number(about.slice(STALENESS.length)))) ?? null
+    return ageMs === null ? NO_POSITION : String(Math.ceil(ageMs))
+  }
+  const question = decodeCommitQuestion(about)
+  if (question !== null) return encodeCommits((await local?.commitsFor(question)) ?? null)
+  const hasReached = await local?.reaches(about)
+  return hasReached === true ? about : hasReached === null ? UNSENT : NO_POSITION
+}
