@@ -9,6 +9,11 @@ export class VirtualClock implements Clock {
     return this.#timers.size
   }
 
+  /** The time of the next timer; Infinity without one. */
+  get nextMs(): number {
+    return Math.min(...[...this.#timers].map(({ atMs }) => atMs))
+  }
+
   nowMs(): number {
     return this.#nowMs
   }
@@ -41,7 +46,7 @@ export class VirtualClock implements Clock {
   async pass(byMs: number): Promise<void> {
     const untilMs = this.#nowMs + byMs
     do {
-      const next = Math.min(untilMs, ...[...this.#timers].map(({ atMs }) => atMs))
+      const next = Math.min(untilMs, this.nextMs)
       this.advance(Math.max(0, next - this.#nowMs))
       await settle(3)
     } while (this.#nowMs < untilMs)

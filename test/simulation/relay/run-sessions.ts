@@ -7,7 +7,8 @@ import { turn, VirtualClock } from '../../support/clock.ts'
 import { relayInspection } from '../../support/relay-inspection.ts'
 import { takeUnexpected } from '../../support/unexpected-errors.ts'
 import { ScriptedClient, type Batch } from './scripted-client.ts'
-import { ScriptedServer, type Loan } from './scripted-server.ts'
+import type { Loan } from './scripted-pool.ts'
+import { ScriptedServer } from './scripted-server.ts'
 
 export const FAULTS = ['loss', 'stall', 'refusal', 'cancel'] as const
 

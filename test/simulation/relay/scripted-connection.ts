@@ -9,7 +9,7 @@ export interface Table {
   readonly visible: number
 }
 
-class Failure extends Error {
+export class Failure extends Error {
   readonly code: string
 
   constructor(code: string, message = 'failed') {
@@ -18,7 +18,7 @@ class Failure extends Error {
   }
 }
 
-const hex = (value: unknown) => Buffer.from(JSON.stringify(value)).toString('hex')
+export const hex = (value: unknown) => Buffer.from(JSON.stringify(value)).toString('hex')
 
 export class ScriptedConnection {
   readonly #table: Table
@@ -36,6 +36,8 @@ export class ScriptedConnection {
   refuses = false
   /** Fails the next read or write that the server has got already. */
   isCancelled = false
+  /** State that cannot move to another connection. */
+  protected pin: string | null = null
 
   constructor(table: Table) {
     this.#table = table
@@ -53,6 +55,7 @@ export class ScriptedConnection {
   discard() {
     this.#open.settings = this.#settings = {}
     this.#statements.clear()
+    this.pin = null
   }
 
   /** Handles the next message, and returns it as a line. */
@@ -72,12 +75,12 @@ export class ScriptedConnection {
     } catch (error) {
       if (!(error instanceof Failure)) throw error
       this.#reply.error({ S: 'ERROR', V: 'ERROR', C: error.code, M: error.message })
-      this.#end(false)
+      this.end(false)
       if (this.#status === 'T') this.#status = 'E'
       this.#isSkipping = true
     }
     if (type === 'Q' || type === 'S') {
-      if (this.#status === 'I') this.#end(true)
+      if (this.#status === 'I') this.end(true)
       this.#isSkipping = false
       this.#reply.readyForQuery(this.#status)
     }
@@ -118,18 +121,18 @@ export class ScriptedConnection {
     const sql = text.replace(/^\/\*.*?\*\/ /, '')
     if (sql === '') return void this.#reply.signal('I')
     if (this.#status === 'E' && !/^(COMMIT|ROLLBACK)/.test(sql)) throw new Failure('25P02')
-    const value = this.#select(sql)
+    const value = this.select(sql)
     if (value !== undefined) this.#reply.dataRow([value])
-    this.#reply.commandComplete(value === undefined ? this.#command(sql) : 'SELECT 1')
+    this.#reply.commandComplete(value === undefined ? this.command(sql) : 'SELECT 1')
   }
 
-  #select(sql: string) {
+  protected select(sql: string): string | undefined {
     const { settings } = this.#open
     if (sql === CODE_QUERY) return hex(['code', []])
     if (sql === VERSION_QUERY) return 'code'
     if (sql.includes('WITH listed')) {
       const prepared = [...this.#statements.keys()].map((one) => Buffer.from(one).toString('hex'))
-      return hex({ version: 'code', settings, prepared, pin: null, lastValue: null })
+      return hex({ version: 'code', settings, prepared, pin: this.pin, lastValue: null })
     }
     if (sql.includes('lastval')) return 'code '
     if (sql.includes('transaction_isolation')) return 'read committed'
@@ -143,7 +146,7 @@ export class ScriptedConnection {
     return `${this.#table.visible} ${settings['app.tenant'] ?? ''}`
   }
 
-  #command(sql: string) {
+  protected command(sql: string): string {
     const [word = ''] = sql.split(' ')
     const [, name, value = ''] = /^SET ([\w.]+) = '(.*)'/.exec(sql) ?? []
     if (name !== undefined) this.#open.settings = { ...this.#open.settings, [name]: value }
@@ -151,7 +154,7 @@ export class ScriptedConnection {
     else if (word === 'BEGIN') this.#status = 'T'
     else if (word === 'COMMIT' || word === 'ROLLBACK') {
       const tag = this.#status === 'E' ? 'ROLLBACK' : word
-      this.#end(tag === 'COMMIT')
+      this.end(tag === 'COMMIT')
       this.#status = 'I'
       return tag
     } else if (word === 'DISCARD') {
@@ -173,7 +176,7 @@ export class ScriptedConnection {
     throw new Failure(code)
   }
 
-  #end(isCommit: boolean) {
+  protected end(isCommit: boolean) {
     if (isCommit) this.#settings = this.#open.settings
     if (isCommit) this.#table.rows.push(...this.#open.rows)
     this.#open = { settings: this.#settings, rows: [] }

@@ -1,54 +1,27 @@
-/** A scripted server with a small pool, which takes parked connections for those who wait. */
+/** A scripted server with one table, whose replica catches up only when a read waits for it. */
 import { pause, type Clock } from '../../../src/base/time/clock.ts'
 import type { Copy } from '../../../src/databases/copies/copy.ts'
-import { cancelledError } from '../../../src/engines/engine-errors.ts'
-import {
-  freshState,
-  handleDiscarded,
-  type LinkLoss,
-  type LinkReceiver,
-  type LinkState,
-  type ServerLink,
-} from '../../../src/engines/postgres/links/server-link.ts'
 import { ScriptedConnection } from './scripted-connection.ts'
+import { ScriptedPool, type PoolOptions } from './scripted-pool.ts'
 
-interface Pooled {
-  readonly connection: ScriptedConnection
-  readonly state: LinkState
-}
-
-export interface Loan extends Pooled {
-  receiver: LinkReceiver
-  isParked: boolean
-}
-
-export interface ServerOptions {
-  readonly isReplica: boolean
+export interface ServerOptions extends PoolOptions {
   readonly rows: number[]
-  readonly poolSize: number
-  /** Whether the reset of a connection may go with a client's first batch. */
-  readonly isDirect: boolean
   /** Whether a replica gets the commits that a read waits for. It gets no others. */
   readonly catchesUp: () => boolean
   readonly clock: Clock
-  readonly complain: (fault: string) => void
 }
 
 const positionOf = (commits: number) => `1/1/0/${(commits + 1).toString(16).toUpperCase()}`
 
-export class ScriptedServer {
+export class ScriptedServer extends ScriptedPool {
   readonly #options: ServerOptions
-  readonly #idle: Pooled[] = []
-  readonly #waiting = new Set<() => void>()
-  readonly loans = new Set<Loan>()
-  readonly isReplica: boolean
   readonly rows: number[]
   #replayed = 0
   stalledUntilMs = 0
 
   constructor(options: ServerOptions) {
+    super(options)
     this.#options = options
-    this.isReplica = options.isReplica
     this.rows = options.rows
   }
 
@@ -68,7 +41,7 @@ export class ScriptedServer {
     }
     return {
       ...{ engineKind: 'postgres', isPrimary: !isReplica, ready: true, hasPositions: true },
-      lend: ({ receiver, signal }) => this.#borrow(receiver, signal),
+      lend: ({ receiver, signal }) => this.borrow(receiver, signal),
       shown,
       committed: shown,
       reaches: async (position) => {
@@ -79,85 +52,7 @@ export class ScriptedServer {
     }
   }
 
-  readonly #borrow = (receiver: LinkReceiver, signal: AbortSignal) =>
-    new Promise<ServerLink>((resolve, reject) => {
-      if (signal.aborted) return reject(cancelledError())
-      const serve = () => resolve(this.#lend(receiver))
-      this.#waiting.add(serve)
-      signal.addEventListener('abort', () => {
-        if (this.#waiting.delete(serve)) reject(cancelledError())
-      })
-    })
-
-  /** Returns what the pool can do for the first who waits, or null. */
-  poolStep() {
-    const [serve] = this.#waiting
-    if (serve === undefined) return null
-    if (this.loans.size < this.#options.poolSize)
-      return () => this.#waiting.delete(serve) && serve()
-    const parked = [...this.loans].find(({ isParked }) => isParked)
-    if (parked === undefined) return null
-    return () => {
-      parked.isParked = false
-      if (parked.receiver.letGo?.() !== false) this.lose(parked, 'taken')
-    }
-  }
-
-  lose(loan: Loan, loss: LinkLoss) {
-    if (!this.loans.has(loan)) return
-    this.#release(loan, loss === 'taken' ? 'clean' : 'broken')
-    loan.receiver.handleLost(loss)
-  }
-
-  #release(loan: Loan, how: 'clean' | 'dirty' | 'broken') {
-    const { connection, state } = loan
-    if (!this.loans.delete(loan)) return
-    loan.isParked = false
-    // A server runs all that it has got, also if nobody hears its answer.
-    if (how === 'broken') {
-      while (connection.input.length > 0) connection.step()
-      return
-    }
-    if (!connection.isIdle) this.#options.complain('a busy connection went back to the pool')
-    if (how === 'dirty') {
-      connection.discard()
-      handleDiscarded(state)
-    }
-    this.#idle.push({ connection, state })
-  }
-
-  #lend(receiver: LinkReceiver): ServerLink {
-    const { isDirect, complain } = this.#options
-    const { connection, state } = this.#idle.pop() ?? {
-      connection: new ScriptedConnection(this),
-      state: freshState(new Map([['in_hot_standby', this.isReplica ? 'on' : 'off']]), { isDirect }),
-    }
-    const loan = { connection, state, receiver, isParked: false }
-    this.loans.add(loan)
-    const ignore = () => undefined
-    return {
-      ...{ state, isForSession: false, pause: ignore, resume: ignore, pin: ignore, unpin: ignore },
-      get receiver() {
-        return loan.receiver
-      },
-      set receiver(next) {
-        loan.receiver = next
-      },
-      mayPin: () => true,
-      write: (messages) => {
-        if (loan.isParked || !this.loans.has(loan)) complain('a write to a connection of the pool')
-        connection.receive(messages)
-        return true
-      },
-      cancel: () => void (connection.isCancelled = connection.input.length > 0),
-      park: () => void (loan.isParked = this.loans.has(loan)),
-      unpark: () => {
-        const { isParked } = loan
-        loan.isParked = false
-        return isParked
-      },
-      again: () => (this.#idle.length > this.#waiting.size ? this.#lend(receiver) : null),
-      release: (how) => this.#release(loan, how),
-    }
+  protected connect() {
+    return new ScriptedConnection(this)
   }
 }
