@@ -501,7 +501,7 @@ export class Database {
     this.#listedPrimary = undefined
     this.#kinds.clear()
     this.reads.handleEpoch()
-    for (const engine of this.postgresEngines) engine.forgetProofs?.()
+    for (const copy of [this.#local, ...this.listed]) copy?.postgres?.forgetProofs()
   }
 
   /** Sets the local engine or the list of servers, or removes it. Call `settle` afterwards. */

@@ -133,11 +133,11 @@ export class Attempt {
   classify(hasTaken = false): Promise<void> | void {
     const { translator, delivery, backend, routes, current, traits } = this.#exchange
     const { request } = this
-    const { wishes, refusal } = request.terms
+    const { wishes, refusal, setsAfter } = request.terms
     const begins = translator.isIdle && !delivery.isBlockMoving
     const { positions } = routes.consistency
     const isNewAfter =
-      wishes.after !== undefined && positions.isNew(wishes.after, begins && !hasTaken)
+      wishes.after !== undefined && positions.isNew(wishes.after, setsAfter === true && !hasTaken)
     if (isNewAfter || refusal !== undefined) return this.#takeAfter()
     this.beginsTransaction = begins
     if (begins && delivery.refusal === null) {

@@ -486,6 +486,7 @@ export class Exchange implements LinkReceiver {
     if (this.isFull) this.#setFull(false)
     this.sent.clear()
     this.#replicaAnswer.clear()
+    this.runs.handleDetached()
     this.#portal = null
     this.wake()
     return this.translator.handleLost()

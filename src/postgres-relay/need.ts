@@ -38,7 +38,7 @@ export interface Situation {
 export interface Verdict {
   readonly need: Need
   /** How the request changes its transaction. */
-  readonly changes?: Partial<Decisions>
+  readonly changes?: Partial<Decisions> | undefined
 }
 
 const ANY_COPY: Verdict = { need: 'read' }
@@ -49,6 +49,17 @@ function atPrimary(reason: StayReason): Verdict {
 
 /** For the first request of a transaction. */
 export function needToBegin(request: Request, at: Situation): Verdict {
+  const { need, changes } = needOfFirst(request, at)
+  // A session that is pinned at a replica begins even such a block there.
+  const mayWrite = !at.traits.isReadOnly && request.kinds?.some(beginsWriting) === true
+  return { need, changes: mayWrite ? { ...changes, mayWrite } : changes }
+}
+
+function beginsWriting({ step, server }: StatementKind): boolean {
+  return step === 'begin' && server === 'primary'
+}
+
+function needOfFirst(request: Request, at: Situation): Verdict {
   const { messages, texts, kinds } = request
   if (at.backend.link?.state.isProcessKnown === true && at.routes.standsForPrimary())
     return atPrimary('known-process')

@@ -48,7 +48,7 @@ export class PlainRead {
     const request = reader.readPlain(messages, statement.sql)
     if (request === null) return null
     const { after } = request.terms.wishes
-    if (after !== undefined && routes.consistency.positions.isNew(after, true)) return null
+    if (after !== undefined && routes.consistency.positions.isNew(after, false)) return null
     const texts = [statement.sql]
     current.begin(request.terms.wishes)
     routes.handleBegin(() => texts, false)

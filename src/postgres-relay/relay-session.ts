@@ -318,9 +318,9 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     const guard = this.#guard as ReadOnlyGuard
     const messages = await guard.screen(request.messages, isIdle, reported)
     // A refusal fails the batch with its settings. The guard refuses each signal, too.
-    const { wishes, settings, standIns, refusal } = request.terms
+    const { signal: _, settings, ...others } = request.terms
     const isWhole = settings === undefined || messages.equals(request.messages)
-    const terms = { wishes, standIns, refusal, settings: isWhole ? settings : undefined }
+    const terms = { ...others, settings: isWhole ? settings : undefined }
     attempt.request = request.withMessages(messages, terms)
   }
 

@@ -24,6 +24,8 @@ export interface Terms {
   readonly wishes: Wishes
   /** The `reedbase.…` settings once the request has run, if it changes any. */
   readonly settings?: SettingValues | undefined
+  /** Whether it sets `reedbase.after` itself, be it to the value that is in force. */
+  readonly setsAfter?: boolean | undefined
   /** Texts to run in place of prepared ones, in the order in which those are bound. */
   readonly standIns?: ReadonlyArray<readonly [prepared: string, sql: string]> | undefined
   /** A call that the node has yet to carry out. */

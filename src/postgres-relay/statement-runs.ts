@@ -193,6 +193,11 @@ export class StatementRuns {
     this.#handleAnswer(run)
   }
 
+  /** The session has left its connection, where any open transaction is rolled back. */
+  handleDetached(): void {
+    this.hasWritten = this.#mayCommitWrite = false
+  }
+
   #handleCommit(): void {
     if (this.#mayCommitWrite) this.writeCommits++
     this.#mayCommitWrite = false
@@ -275,7 +280,6 @@ export class StatementRuns {
   handleLost(code: string | null | undefined): void {
     const [run] = this.#waiting
     this.#waiting.length = 0
-    this.#mayCommitWrite = false
     this.#sent = 0
     this.#ended = 0
     this.#isCopyIn = false

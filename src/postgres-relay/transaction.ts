@@ -19,6 +19,8 @@ export interface Decisions {
    * (blocks/block-rules.ts).
    */
   readonly movable: 'may-write' | 'read-only' | null
+  /** Set for a block that may write, wherever it runs. */
+  readonly mayWrite: boolean
   /** Why it needs a particular server, if it does. */
   readonly reason: StayReason
   /** Set while a read-only block goes on at the primary after it has read `now()` on a replica. */
@@ -71,7 +73,7 @@ export class Current {
   change(changes: Partial<Decisions>): void {
     const changed = { ...this.#transaction, ...changes }
     const { hints } = changed.wishes
-    const isStrict = changed.movable === 'may-write' && !this.#readsAsSession()
+    const isStrict = changed.mayWrite && !this.#readsAsSession()
     this.#transaction = { ...changed, level: isStrict ? strong(hints) : hints }
   }
 
@@ -94,7 +96,16 @@ export class Current {
 
 function begun(wishes: Wishes, { stage, block }: Stage): Transaction {
   const [level, reason] = [wishes.hints, 'needs-server']
-  return { wishes, level, movable: null, reason, keptTime: null, stage, block } as Transaction
+  return {
+    wishes,
+    level,
+    movable: null,
+    mayWrite: false,
+    reason,
+    keptTime: null,
+    stage,
+    block,
+  } as Transaction
 }
 
 function strong(hints: Hints): Hints {

@@ -51,20 +51,23 @@ export function relayInspection(servers: RelayedServers): RelayInspection {
     handleWritten: () => reads.positions.handleWritten(),
     handleSeenAt: () => reads.positions.handleSeen(),
   }
-  const fitsReplica = async ({ access, hints, after = '' }: ConnectRequest<unknown>) => {
-    if (!isSplit || access === 'write' || reads.silence.isSilent('replica')) return false
-    const position = await reads.requiredAt('replica', consistencyOf(hints))
-    if (position === null) return false
-    return (await reads.reaches('replica', position)) && (await reads.reaches('replica', after))
+  const permitFor = async ({ access, hints, after = '' }: ConnectRequest<unknown>) => {
+    if (!isSplit || access === 'write' || reads.silence.isSilent('replica')) return null
+    const demand = { peerId: 'replica', level: consistencyOf(hints), maxStalenessMs: null, after }
+    const permit = await reads.gate.toCarry(demand, false)
+    if (typeof permit === 'string') return null
+    return (await reads.reaches('replica', permit.position)) ? permit : null
   }
   const connect = async (request: ConnectRequest<unknown>) => {
-    const peerId = (await fitsReplica(request)) ? 'replica' : 'primary'
+    const permit = await permitFor(request)
+    const peerId = permit === null ? 'primary' : 'replica'
     const executedBy = { peerId, name: peerId }
     return {
       connection: await request.connectAt(peerId, request.signal),
       route: { decision: 'local', executedBy, reason: '', failedAttempts: [] },
       stay: null,
       isDetour: false,
+      permit,
     }
   }
   const openSessions = {
@@ -72,7 +75,7 @@ export function relayInspection(servers: RelayedServers): RelayInspection {
     hasQueue: () => false,
     isBusy: () => false,
     leavesQueue: () => false,
-    review: () => ({ moves: false, stay: null }),
+    review: () => ({ outcome: 'stay', stay: null }),
   }
   const postgresServers = new ServerTargets({
     clock,

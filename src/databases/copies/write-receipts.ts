@@ -12,8 +12,8 @@ const FILL_AFTER_MS = 20
 const FILL_EVERY_MS = 100
 
 export interface Receipt {
-  /** `SYSTEM/TIMELINE` of the primary that took the writes. */
-  readonly history: string
+  /** `SYSTEM/TIMELINE` of the primary that took the writes. Null while it may still become known. */
+  history: string | null
   /** Covers the writes. Null until it is known, and for good if that primary has not told it. */
   position: string | null
 }
@@ -39,7 +39,7 @@ export class WriteReceipts {
   issue(): Receipt {
     if (this.#next !== null) return this.#next
     const { history, clock } = this.#deps
-    const receipt = (this.#next = { history: history(), position: null })
+    const receipt: Receipt = (this.#next = { history: history() || null, position: null })
     const delayMs = Math.max(FILL_AFTER_MS, this.#askedMs + FILL_EVERY_MS - clock.nowMs())
     this.#timer = clock.setTimer(delayMs, () => background(this.#fill(receipt)))
     return receipt
@@ -58,6 +58,7 @@ export class WriteReceipts {
     if (this.#next === receipt) this.#next = null
     this.#askedMs = this.#deps.clock.nowMs()
     const position = await this.#deps.ask()
-    if (position?.startsWith(`${receipt.history}/`) === true) receipt.position = position
+    const history = position?.split('/', 2).join('/') ?? ''
+    if ((receipt.history ??= history) === history) receipt.position = position
   }
 }

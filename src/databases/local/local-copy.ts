@@ -98,10 +98,11 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
   }
 
   async measureStaleness(limitMs: number): Promise<number | null> {
-    const { lagMs, stalenessMs } = this
+    const { lagMs, stalenessMs, postgres } = this
+    if (postgres === null) return stalenessMs ?? lagMs
     // Only the time since the last reading can be measured away.
     if (lagMs !== null && lagMs <= limitMs && (stalenessMs ?? 0) > limitMs)
-      await this.postgres?.watch.poll()
+      await postgres.watch.poll()
     return this.isPrimary ? 0 : this.stalenessMs
   }
 

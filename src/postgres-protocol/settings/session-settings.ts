@@ -105,6 +105,8 @@ export class SessionSettings {
   #knownRouting: Routing | null = null
   #hasQueried = false
   #isExplicit = false
+  /** Counts the values that `reedbase.after` has been given, also equal ones. */
+  aftersSet = 0
 
   /** @throws SettingError on a wrong setting in the startup packet */
   constructor(deps: SessionSettingsDeps) {
@@ -325,6 +327,7 @@ export class SessionSettings {
         'SET TRANSACTION ISOLATION LEVEL must be called before any query',
       )
     if (key === 'client_min_messages') this.#warned.clear()
+    if (key === AFTER) this.aftersSet++
     // A position counts beyond its transaction, so it must not get lost for lack of one.
     const isLasting = key === AFTER && this.#savepoints.length === 0
     // Copy the maps instead of changing them, because savepoints hold the earlier ones.

@@ -1,7 +1,8 @@
 /** Compares hints by what a read must see. */
 import type { ReadLevel } from '../../base/core/consistency.ts'
+import { shownLevel } from '../../databases/copies/read-positions.ts'
 import type { Database } from '../../databases/database.ts'
-import { namesLevel, type RouteHints } from '../../sql/hints.ts'
+import type { RouteHints } from '../../sql/hints.ts'
 
 type Hints = Partial<RouteHints>
 
@@ -16,11 +17,12 @@ export function stricter(
   const rank = (one: Hints): number => STRICTNESS.indexOf(owner.consistencyOf(one))
   const strict = rank(other) > rank(hints) ? other : hints
   const stalenessMs = Math.min(hints.maxStalenessMs ?? Infinity, other.maxStalenessMs ?? Infinity)
-  // A bound on staleness by itself means `eventual`.
-  const takesBound = stalenessMs < Infinity && (namesLevel(strict) || rank(strict) === 0)
+  const strictLevel = owner.consistencyOf(strict)
+  // A bound on staleness by itself means `eventual`, so a stricter default has to be named.
+  const isNamed = stalenessMs < Infinity && strictLevel !== 'eventual'
   const level = {
-    consistency: strict.consistency ?? null,
-    maxStalenessMs: takesBound ? stalenessMs : null,
+    consistency: isNamed ? shownLevel(strictLevel) : (strict.consistency ?? null),
+    maxStalenessMs: stalenessMs < Infinity ? stalenessMs : null,
   }
   return hasSameLevel(hints, level) ? hints : { ...hints, ...level }
 }

@@ -106,7 +106,9 @@ export class RequestReader {
     const [before, misplaced, { owner }] = [this.#before ?? values, this.#misplaced, routes]
     settings.values = values
     const reading = new BatchReading({ settings, before, open, misplaced, owner, runs, textOf })
+    const { aftersSet } = settings
     const messages = reading.read(batch)
+    const setsAfter = settings.aftersSet !== aftersSet
     const { standIns, hasChanges, hasComment } = reading
     let { wishes } = reading
     const changed = hasChanges ? settings.values : undefined
@@ -119,7 +121,14 @@ export class RequestReader {
     const signal = showsPosition(run) ? 'show-position' : signalIn(messages, run)
     return new Request(
       messages,
-      { wishes, settings: changed, standIns, signal, refusal: reading.refusal ?? undefined },
+      {
+        wishes,
+        settings: changed,
+        setsAfter,
+        standIns,
+        signal,
+        refusal: reading.refusal ?? undefined,
+      },
       this.#lookups,
     )
   }

@@ -129,7 +129,7 @@ export class SessionConsistency {
   async position(): Promise<string> {
     const position = await this.positions.shown()
     // A function may have written in the open block, so the next position is asked for anew.
-    if (this.#isWriting) this.#record.pending = { peerId: '', atMs: this.#deps.clock.nowMs() }
+    if (this.#isWriting) this.#noteWrite()
     return position
   }
 
@@ -258,7 +258,7 @@ export class SessionConsistency {
     assertPermit(permit, peerId)
     const { owner, ofPrimary } = this.#place
     const isPrimary = ofPrimary !== null
-    const { current, notify, clock } = this.#deps
+    const { current, notify } = this.#deps
     this.#batches++
     if (isPrimary && this.#mayWrite) this.#hasWritten ||= !this.#onlyReads(request)
     if (!isPrimary && typeof permit.basis !== 'string') {
@@ -273,9 +273,17 @@ export class SessionConsistency {
     this.#isWarned = isInDoubt
     this.#isHidden = false
     if (this.#record.pending !== null) return
-    const takesWrites = isPrimary && (access === 'write' || this.#mayWrite || this.#readsLatest)
-    if (!takesWrites || request.texts.run?.every(onlySetsUp) === true) return
-    this.#record.pending = { peerId: owner.primary?.peerId ?? '', atMs: clock.nowMs() }
+    // A pinned session writes on whatever connection it has.
+    const takesWrites =
+      isPrimary &&
+      (access === 'write' || this.#mayWrite || this.#readsLatest || request.kinds?.some(writes))
+    if (takesWrites !== true || request.texts.run?.every(onlySetsUp) === true) return
+    this.#noteWrite()
+  }
+
+  #noteWrite(): void {
+    const peerId = this.#owner().primary?.peerId ?? ''
+    this.#record.pending = { peerId, atMs: this.#deps.clock.nowMs() }
   }
 
   /** A text that is not known yet counts as a write. */
@@ -326,11 +334,12 @@ export class SessionConsistency {
     if (!this.#isWriting) {
       if (recordsReads) owner.reads.handleRead(this.#record, this.#server.peerId)
     } else if (this.#commit === 'none') owner.handleSeenAt(owner.primary?.peerId ?? '')
-    else if (this.#readsLatest) owner.reads.positions.handleSeen(true)
+    else if (this.#readsLatest && !isWrite) owner.reads.positions.handleSeen(true)
     else {
       if (this.#commit === null) owner.handleWritten()
       else owner.reads.positions.handleWrittenAt(this.#commit)
       this.positions.handleAnswer(owner, isWrite)
+      if (isWrite && this.#record.pending === null) this.#noteWrite()
     }
   }
 
@@ -338,6 +347,10 @@ export class SessionConsistency {
   handleIdle(): void {
     this.#isWriting = this.#hasWritten = false
   }
+}
+
+function writes({ effect, server }: StatementKind): boolean {
+  return effect === 'write' || server === 'primary'
 }
 
 /** Whether the text has only statements such as SET, SHOW and BEGIN. */

@@ -51,21 +51,21 @@ export class SessionPositions {
       : position
   }
 
-  /** Whether a value needs `take`. A new transaction gets the verdict that a new session would. */
-  isNew(text: string, begins: boolean): boolean {
+  /** Whether a value needs `take`. One that `isSetAgain` gets the verdict that a new session would. */
+  isNew(text: string, isSetAgain: boolean): boolean {
     const accepted = this.#accepted
-    if (text !== accepted?.text) return true
-    const owner = this.#deps.owner()
-    return begins && accepted.epoch !== owner.epoch && owner.questions.answering() !== undefined
+    return text !== accepted?.text || (isSetAgain && accepted.epoch !== this.#deps.owner().epoch)
   }
 
   /** Lets all later reads see a position from another session. @throws MeshError */
   async take(text: string, signal: AbortSignal): Promise<void> {
-    const { owner, clock } = this.#deps
-    const { epoch } = owner()
-    // The error tells of the loss, so `judge` need not.
-    if (text === this.#accepted?.text) this.#carried = this.carried
-    const position = await checkCarried(owner(), text, { clock, signal })
+    const { epoch } = this.#deps.owner()
+    const position = await this.#ask(text, signal)
+    if (position instanceof MeshError) {
+      // This error tells of the loss, so `judge` need not.
+      if (text === this.#accepted?.text) this.#carried = this.carried
+      throw position
+    }
     this.#carried = laterPosition(this.carried, position)
     this.#accepted = { text, epoch }
   }
@@ -95,6 +95,7 @@ export class SessionPositions {
 
   /** The primary has answered, and its owner knows. `isWrite`: it has committed a sure write. */
   handleAnswer(owner: Database, isWrite: boolean): void {
+    if (!owner.isReplicated) return
     this.#visit = owner.reads.receipts.issue()
     if (isWrite) this.#write = this.#visit
   }
@@ -148,7 +149,7 @@ export class SessionPositions {
 }
 
 function isBefore(receipt: Receipt, history: string): boolean {
-  return receipt.history !== history && receipt.history !== '' && history !== ''
+  return receipt.history !== history && receipt.history !== null && history !== ''
 }
 
 function lostWrite(database: string, cause: MeshError): MeshError {

@@ -2,7 +2,7 @@
 import type { Consistency } from '../../../src/base/core/consistency.ts'
 import { MeshError } from '../../../src/base/errors.ts'
 import type { EngineRequest } from '../../../src/engines/engine.ts'
-import { atPrimary, withPosition } from '../../../src/queries/placement/consistent-reads.ts'
+import { atPrimary, withPermit } from '../../../src/queries/placement/consistent-reads.ts'
 import type { QueryResponse } from '../../../src/query-protocol/types.ts'
 import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 import { commitOf, FAILING_WRITE, type WriteKind } from './engine.ts'
@@ -50,7 +50,7 @@ export class Clients {
         readAt(copy, request, isAtPrimary),
       )
     const request = {} as QueryRequest
-    const response = await (isAtPrimary ? run(request) : withPosition(read, request, never(), run))
+    const response = await (isAtPrimary ? run(request) : withPermit(read, request, never(), run))
     const seen = judge.commit(commitOf(response))
     const what = `a ${consistency} read from ${entry.process.name} at ${peerId}`
     counts.reads++
@@ -141,7 +141,7 @@ function readAt(
   }
   if (!isStrong) return run(request)
   const read = { database, peerId: process.name, consistency: 'strong' } as const
-  return (database.isSourceAt(process.name) ? atPrimary : withPosition)(read, request, never(), run)
+  return (database.isSourceAt(process.name) ? atPrimary : withPermit)(read, request, never(), run)
 }
 
 function requestOf(sql: string): EngineRequest {

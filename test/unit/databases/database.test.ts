@@ -124,12 +124,13 @@ describe('a read that cannot leave its replica', () => {
     setMember('old', [serverAt('old', 1)])
     setMember('copy', [{ ...replica, engine: 'postgres', server }])
     const signal = new AbortController().signal
-    const readable = shop().reads.untilReadableAt('copy', 'strong', { withinMs: 500, signal })
+    const demand = { peerId: 'copy', level: 'strong', maxStalenessMs: null, after: '' } as const
+    const readable = shop().reads.gate.until(demand, { withinMs: 500, signal })
     for (let step = 0; step < 10; step++) {
       await clock.pass(50)
       if (step === 2) setMember('new', [serverAt('new', 2)])
     }
-    expect(await readable).toBe(true)
+    expect((await readable)?.position).toBe('7/2/0/60')
   })
 })
 

@@ -4,7 +4,7 @@ import { Attempt } from '../../../src/postgres-relay/attempt.ts'
 import { DeliveryMachine } from '../../../src/postgres-relay/failures/delivery-machine.ts'
 import { Request } from '../../../src/postgres-relay/request.ts'
 import { SessionTraits } from '../../../src/postgres-relay/session-traits.ts'
-import { newTransaction } from '../../../src/postgres-relay/transaction.ts'
+import { Current } from '../../../src/postgres-relay/transaction.ts'
 import { Waits } from '../../../src/postgres-relay/waits.ts'
 import { client } from '../../support/postgres-messages.ts'
 import { parsedStatements } from '../../support/statement-kinds.ts'
@@ -18,7 +18,7 @@ function open({ isSplit = true, isReadOnly = false, isOnWorker = false } = {}) {
   const exchange = {
     translator: { isIdle: !isOnWorker, channels: [] },
     delivery: new DeliveryMachine(),
-    current: { transaction: newTransaction(wishes) },
+    current: new Current(),
     traits: new SessionTraits(isReadOnly, () => false),
     backend: {
       ...(isOnWorker ? { link: {}, isOnReplica: true, need: 'member' } : { link: null }),
@@ -26,6 +26,7 @@ function open({ isSplit = true, isReadOnly = false, isOnWorker = false } = {}) {
     },
     routes: {
       statements,
+      consistency: {},
       handleBegin: () => undefined,
       isSplit,
       workers: () => (isOnWorker ? new WorkerStatements(() => Promise.resolve('t')) : null),

@@ -75,6 +75,10 @@ export class Judge {
   /** `row` is the row of the batch's write. After an error, the client rolls its block back. */
   handleAnswer(statements: readonly Statement[], answer: Answer, sent: Moment, row: number) {
     if (answer.isWarned) this.#seen = null
+    // The node learns the position of a write a moment later. If it never has, it can only warn.
+    for (const commit of answer.isWarned ? this.#written : [])
+      if (commit.lostBy === 'failover' && this.#world.servers.wasJustBeforeOutage(commit))
+        this.#told.add(commit)
     this.#needsNoPrimary &&= statements.every((one) => one.kind === 'read' && !isVolatile(one))
     if (this.#block !== null)
       this.#block.isTied ||= this.#block.isRepeatable || statements.some(isVolatile)

@@ -7,6 +7,7 @@ import type { Random } from '../../../../src/base/core/random.ts'
 import { MeshError, notStarted } from '../../../../src/base/errors.ts'
 import { pause, type Clock } from '../../../../src/base/time/clock.ts'
 import { LocalCopy } from '../../../../src/databases/local/local-copy.ts'
+import { answerAbout } from '../../../../src/databases/writer/position-answers.ts'
 import { coverageOf } from '../../../../src/engines/postgres/core/coverage.ts'
 import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { ServerList } from '../../../../src/engines/postgres/server-list.ts'
@@ -108,6 +109,7 @@ function engineOf(server: Server, { servers, poolOf, clock, isPrimaryFar }: Surr
         return { isStopped: !isReady() && !servers.takesCommits }
       },
       wal: null,
+      poll: async () => undefined,
     } as never,
     onChange: (listener) => (servers.listeners.push(listener), ignore),
     kindsOf: (sql, version) => classifier.kindsOf(sql, version),
@@ -116,6 +118,8 @@ function engineOf(server: Server, { servers, poolOf, clock, isPrimaryFar }: Surr
     currentPosition: position,
     whenPositionKnown: (finish) => void position().then(finish),
     commitsFor: async () => null,
+    forgetProofs: ignore,
+    standbys: async () => 'none' as const,
     reaches: async (text) => {
       if ((await coverageAfterWait(text)) !== 'has') return false
       const { timeline, lsn } = readPosition(text) as Position
@@ -164,6 +168,7 @@ async function databasesOf(own: Server | null, around: Surroundings) {
     askCommitted: () => peer.committed(),
     askShown: () => peer.shown(),
     askReached: (_, __, position) => peer.reaches(position),
+    askAbout: async (_, __, about) => await answerAbout({ local: peer, reads: {} } as never, about),
     tunnels: {
       take: (_, asked, receiver, signal) =>
         peer.lend({ role: undefined, isReadOnly: undefined, ...asked, receiver, signal }),

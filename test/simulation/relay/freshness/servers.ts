@@ -44,6 +44,7 @@ export class Servers {
   readonly listeners: Array<() => void> = []
   /** The last outage. It lasts until both servers are up. */
   outage = { sinceMs: -Infinity, untilMs: -Infinity }
+  readonly #outagesMs: number[] = []
   lagMs = 0
   #isStreaming = true
 
@@ -79,11 +80,16 @@ export class Servers {
     return nowMs - Math.min(missedMs, this.primary.state === 'up' ? nowMs : this.outage.sinceMs)
   }
 
+  wasJustBeforeOutage({ atMs }: Commit) {
+    return this.#outagesMs.some((sinceMs) => sinceMs >= atMs && sinceMs <= atMs + 100)
+  }
+
   /** Does nothing during another outage. */
   fail({ kind, forMs, loses }: Outage) {
     if (this.outage.untilMs === Infinity) return
     const { primary } = this
     this.outage = { sinceMs: this.#clock.nowMs(), untilMs: Infinity }
+    this.#outagesMs.push(this.#clock.nowMs())
     this.#isStreaming = kind === 'silence'
     if (kind === 'silence') {
       this.#change(`${primary.name} stops answering the node`, () => (primary.state = 'silent'))

@@ -63,24 +63,24 @@ describe('the position of a write', () => {
       `${pageBytes}`,
     ])
 
-  it('has the timeline of the WAL file', () => {
-    expect(positionAt('0/B0')).toBe('7/10/0/B0')
+  it('has the timeline of the WAL file', async () => {
+    expect(await positionAt('0/B0')).toBe('7/10/0/B0')
   })
 
-  it('is before the header of a page that has just begun', () => {
-    expect(positionAt('0/2018')).toBe('7/10/0/2000')
-    expect(positionAt('0/2000028')).toBe('7/10/0/2000000')
+  it('is before the header of a page that has just begun', async () => {
+    expect(await positionAt('0/2018')).toBe('7/10/0/2000')
+    expect(await positionAt('0/2000028')).toBe('7/10/0/2000000')
   })
 
-  it("follows the server's sizes of WAL segments and pages", () => {
-    expect(positionAt('0/100028', 1)).toBe('7/10/0/100000')
-    expect(positionAt('0/1000028', 64)).toBe('7/10/0/1000028')
-    expect(positionAt('0/2018', 16, 16_384)).toBe('7/10/0/2018')
+  it("follows the server's sizes of WAL segments and pages", async () => {
+    expect(await positionAt('0/100028', 1)).toBe('7/10/0/100000')
+    expect(await positionAt('0/1000028', 64)).toBe('7/10/0/1000028')
+    expect(await positionAt('0/2018', 16, 16_384)).toBe('7/10/0/2018')
   })
 
-  it('is read only if it is wanted, and the server reports its timeline', () => {
+  it('is read only if it is wanted, and the server reports its timeline', async () => {
     expect(positions.reader(false)).toBeUndefined()
-    expect(positions.reader(true)?.([])).toBeNull()
+    expect(await positions.reader(true)?.([])).toBeNull()
     server.state = { ...server.state, history: null }
     expect(positions.reader(true)).toBeUndefined()
   })

@@ -55,9 +55,16 @@ describe('a read-only block on a replica', () => {
     expect(await reopened(block)).toEqual(['BEGIN READ ONLY', 'SET a.b = 1', 'ROLLBACK AND CHAIN'])
   })
 
-  it('with one snapshot needs new commits only for reads after its end', async () => {
-    const block = await blockAfter('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY', READ)
-    expect(block.takesSnapshot(await statements.find([`${READ}; COMMIT`]))).toBe(false)
-    expect(block.takesSnapshot(await statements.find([`COMMIT; ${READ}`]))).toBe(true)
+  const RR = 'ISOLATION LEVEL REPEATABLE READ'
+  it.each([
+    ['next', `BEGIN ${RR} READ ONLY`, 'SHOW a.b'],
+    ['none', `BEGIN ${RR} READ ONLY`, READ],
+    ['none', 'BEGIN READ ONLY', `SET TRANSACTION ${RR}`, 'SELECT f()'],
+    ['next', `BEGIN ${RR} READ ONLY`, READ, 'COMMIT AND CHAIN'],
+    ['each', 'BEGIN READ ONLY', `SET SESSION CHARACTERISTICS AS TRANSACTION ${RR}`, READ],
+    ['each', `BEGIN ${RR} READ ONLY`, 'SET TRANSACTION ISOLATION LEVEL READ COMMITTED', READ],
+    ['each', `BEGIN ${RR} READ ONLY`, 'RESET transaction_isolation', READ],
+  ])('takes snapshots: %s, after %s and %s', async (snapshots, ...batches) => {
+    expect((await blockAfter(...batches)).snapshots).toBe(snapshots)
   })
 })

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { Request } from '../../../../src/postgres-relay/request.ts'
 import { SessionConsistency } from '../../../../src/postgres-relay/routing/session-consistency.ts'
-import { newTransaction } from '../../../../src/postgres-relay/transaction.ts'
+import { Current } from '../../../../src/postgres-relay/transaction.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { client } from '../../../support/postgres-messages.ts'
 import { relayInspection } from '../../../support/relay-inspection.ts'
@@ -17,14 +17,17 @@ it.each([
   const owner = node.postgresServers.ownerOf('test')
   const written = vi.spyOn(owner, 'handleWritten')
   const wishes = { hints: {}, isExplaining: false }
+  const current = new Current()
+  current.change({ movable: 'may-write', mayWrite: true })
   const consistency = new SessionConsistency({
     ...{ owner: () => owner, statements, clock, notify: () => undefined },
-    current: { transaction: { ...newTransaction(wishes), movable: 'may-write' } },
+    current,
   })
   await statements.find([sql])
-  consistency.handleTaken({ peerId: 'primary', hints: {}, readsNoData: false })
-  consistency.handleStatements(
+  consistency.handleTaken({ peerId: 'primary', hints: {}, access: 'read', isForData: true })
+  consistency.admit(
     new Request(client.query(sql), { wishes }, { statements, textOf: String }),
+    consistency.permit(),
   )
   consistency.handleSent()
   consistency.handleAnswer()

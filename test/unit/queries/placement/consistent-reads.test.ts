@@ -1,14 +1,15 @@
 import { describe, expect, it, vi } from 'vitest'
 import { type ErrorCode, MeshError } from '../../../../src/base/errors.ts'
+import { Gate } from '../../../../src/databases/copies/gate.ts'
 import {
   atPrimary,
   type ReadAtCopy,
-  TransactionReads,
-  withPosition,
+  withPermit,
 } from '../../../../src/queries/placement/consistent-reads.ts'
-import { ANSWER_MS } from '../../../../src/queries/placement/waits.ts'
+import { TransactionReads } from '../../../../src/queries/placement/transaction-reads.ts'
 import type { QueryResponse } from '../../../../src/query-protocol/types.ts'
 import type { QueryRequest } from '../../../../src/query-protocol/wire/types.ts'
+import { VirtualClock } from '../../../support/clock.ts'
 import { request } from '../../../support/query-plane.ts'
 
 const { signal } = new AbortController()
@@ -27,12 +28,11 @@ const errorOf = (code: ErrorCode, details = {}): MeshError =>
 const lacking = errorOf('ERR_TOO_STALE', { reason: 'position', copy: 'copy' })
 
 function readOf(database: object): ReadAtCopy {
+  const progress = { handleMissed: vi.fn(), hasReached: (_: string, at: string) => at === '' }
+  const reads = { progress, positions: { isSuperseded: () => false }, ...database }
+  const gate = new Gate({ reads: reads as never, copyAt: () => null, clock: new VirtualClock() })
   return {
-    database: {
-      name: 'shop',
-      ...database,
-      reads: { progress: { handleMissed: vi.fn() }, ...database },
-    },
+    database: { name: 'shop', isPrimaryAt: () => false, ...database, reads: { ...reads, gate } },
     peerId: 'copy',
     consistency: 'strong',
   } as unknown as ReadAtCopy
@@ -40,7 +40,7 @@ function readOf(database: object): ReadAtCopy {
 
 describe('a read at a replica', () => {
   const run = (required: string | null, after?: string, error?: unknown): Promise<unknown> =>
-    withPosition(
+    withPermit(
       readOf({ knownRequiredAt: () => null, requiredAt: () => Promise.resolve(required) }),
       request(after === undefined ? {} : { after }),
       signal,
@@ -49,7 +49,7 @@ describe('a read at a replica', () => {
 
   it('runs at once if nothing is required', () => {
     const runs = vi.fn(() => Promise.resolve())
-    void withPosition(readOf({ knownRequiredAt: () => '' }), request({}), signal, runs)
+    void withPermit(readOf({ knownRequiredAt: () => '' }), request({}), signal, runs)
     expect(runs).toHaveBeenCalledOnce()
   })
 
@@ -109,41 +109,50 @@ describe('a strong read at the primary', () => {
 
 describe('a statement of a read-only transaction', () => {
   function setUp(engine: string) {
-    const copy = { required: null as string | null, isReadable: true }
-    const untilReadableAt = vi.fn(() => Promise.resolve(copy.isReadable))
+    const copy = { isLevel: true }
+    const requiredAt = vi.fn(() => Promise.resolve('7/1/0/9'))
     const reads = new TransactionReads(
-      readOf({ engineKindAt: () => engine, knownRequiredAt: () => copy.required, untilReadableAt }),
+      readOf({
+        ...{ engineKindAt: () => engine, knownRequiredAt: () => null, requiredAt },
+        ...{ reaches: () => Promise.resolve(copy.isLevel), handleSeenAt: () => undefined },
+      }),
       {},
     )
-    const admit = (sql = 'SELECT 1', aborts = signal) =>
-      reads.admit({ sql, timeoutMs: 9_000 } as QueryRequest, aborts)
-    return { copy, admit, untilReadableAt }
+    const run = async (sql = 'SELECT 1', aborts = signal, fails = false) => {
+      const permit = await reads.admit({ sql, timeoutMs: 0 } as QueryRequest, aborts)
+      const answer = () =>
+        fails ? Promise.reject(errorOf('ERR_SQL')) : Promise.resolve({} as never)
+      await reads.run({ sql }, permit, null, answer)
+    }
+    return { copy, run, requiredAt }
   }
   const SNAPSHOT = 'set transaction isolation level repeatable read'
 
-  it('waits for its copy each time, except on DuckDB', async () => {
-    const { copy, admit, untilReadableAt } = setUp('postgres')
-    for (const sql of [`-- ${SNAPSHOT}`, `${SNAPSHOT}; SELECT 1`, 'SELECT 1']) await admit(sql)
-    expect(untilReadableAt.mock.calls).toEqual(
-      Array(3).fill(['copy', 'strong', { withinMs: 9_000 - ANSWER_MS, signal }]),
-    )
-    copy.isReadable = false
-    await expect(admit()).rejects.toMatchObject(BEHIND)
-    await expect(admit('SELECT 1', AbortSignal.abort('cancelled'))).rejects.toBe('cancelled')
-    expect(setUp('duckdb').admit()).toBeNull()
+  it('fails if its copy does not catch up, except on DuckDB', async () => {
+    const { copy, run } = setUp('postgres')
+    copy.isLevel = false
+    await expect(run()).rejects.toMatchObject(BEHIND)
+    await expect(run('SELECT 1', AbortSignal.abort('cancelled'))).rejects.toBe('cancelled')
+    const duckDb = setUp('duckdb')
+    await duckDb.run()
+    expect(duckDb.requiredAt).not.toHaveBeenCalled()
   })
 
-  it.each(['', null])(
-    'waits only until it has its snapshot, with the position %j',
-    async (required) => {
-      const { copy, admit } = setUp('postgres')
-      expect(admit(SNAPSHOT)).toBeNull()
-      copy.required = required
-      const first = admit()
-      expect(first === null).toBe(required === '')
-      await first
-      copy.required = null
-      expect(admit()).toBeNull()
-    },
-  )
+  it.each([
+    [3, [`-- ${SNAPSHOT}`, `${SNAPSHOT}; SELECT 1`, 'SELECT 1']],
+    [1, [SNAPSHOT, '/* first */ SELECT 1', 'SELECT 2']],
+    [2, [SNAPSHOT, 'SET LOCAL a.b = 1', 'SELECT 1', 'SELECT 2']],
+    [3, [SNAPSHOT, 'SET TRANSACTION ISOLATION LEVEL READ COMMITTED', 'SELECT 1', 'SELECT 2']],
+  ])('asks %i times for %j', async (questions, statements) => {
+    const { run, requiredAt } = setUp('postgres')
+    for (const sql of statements) await run(sql)
+    expect(requiredAt).toHaveBeenCalledTimes(questions)
+  })
+
+  it('goes on asking if the server has refused the isolation', async () => {
+    const { run, requiredAt } = setUp('postgres')
+    await expect(run(SNAPSHOT, signal, true)).rejects.toMatchObject({ code: 'ERR_SQL' })
+    for (const sql of ['SELECT 1', 'SELECT 2']) await run(sql)
+    expect(requiredAt).toHaveBeenCalledTimes(2)
+  })
 })

@@ -7,7 +7,7 @@ function open() {
   const clock = new VirtualClock()
   const owner = { name: 'db', epoch: 0, local: null, hasOtherCopies: true }
   const mesh = { isSplit: false, hasQueue: false, isBusy: false, isSlow: false }
-  const ask = vi.fn((): Review => ({ moves: false, stay: null }))
+  const ask = vi.fn((): Review => ({ outcome: 'stay', stay: null }))
   const splitOf = vi.fn(() => ({ isSplit: mesh.isSplit, stay: null }))
   const openSessions = {
     hasQueue: () => mesh.hasQueue,
@@ -25,7 +25,7 @@ function open() {
     return (costMs = 0) => {
       const reader = { database: 'db', hints: {}, costMs, statements: undefined, chances }
       verdict = review.verdictOn({ ...reader, nowMs: clock.nowMs() }, 'replica', verdict, true)
-      return verdict.moves
+      return verdict.outcome === 'move'
     }
   }
   const isSplit = (isNew = false) => review.splitFor('{}', {}, isNew, clock.nowMs()).isSplit
@@ -48,17 +48,17 @@ describe('the verdict on a copy', () => {
     const at = open()
     const moves = at.session()
     moves()
-    at.ask.mockReturnValue({ moves: true, stay: null })
+    at.ask.mockReturnValue({ outcome: 'move', stay: null })
     expect(moves()).toBe(false)
     change(at)
     expect(moves(costMs)).toBe(true)
   })
 
   it.each([
-    ['a move', { moves: true, stay: null }, false],
-    ['a matter of chance', { moves: false, stay: null, isByChance: true }, false],
-    ['about a busy copy', { moves: false, stay: null }, true],
-  ])('is not shared if it is %s', (_, answer, isBusy) => {
+    ['a move', { outcome: 'move', stay: null }, false],
+    ['a matter of chance', { outcome: 'stay', stay: null, isByChance: true }, false],
+    ['about a busy copy', { outcome: 'stay', stay: null }, true],
+  ] as const)('is not shared if it is %s', (_, answer, isBusy) => {
     const { mesh, ask, session } = open()
     mesh.isBusy = isBusy
     ask.mockReturnValue(answer)
@@ -69,7 +69,7 @@ describe('the verdict on a copy', () => {
   it('stands once it says to move, since that has used up a turn', () => {
     const { ask, session } = open()
     const moves = session()
-    ask.mockReturnValueOnce({ moves: true, stay: null })
+    ask.mockReturnValueOnce({ outcome: 'move', stay: null })
     expect([moves(), moves(100)]).toEqual([true, true])
   })
 })

@@ -35,7 +35,7 @@ function open({ primary, replica, hints }: Setup = {}) {
     placeOf: (sql: string, statements?: number) =>
       firstOf(router.plan(question(sql, statements), GATEWAY), 'self'),
     leaves: (peerId: string, sql: string) =>
-      router.review(question(sql), { peerId, leavesFor: 'better' }).moves,
+      router.review(question(sql), { peerId, leavesFor: 'better' }).outcome === 'move',
   }
 }
 

@@ -615,7 +615,7 @@ describe('a transaction from a node without a copy', () => {
       const log: string[] = []
       const { client } = twoNodes(
         { bounds: { openMax: 0 }, view: { site: { datacenter: 'there', rack: '' } } },
-        { engine: loggingEngine(log, { role: 'replica' }), view: { lagMs } },
+        { engine: loggingEngine(log, { role: 'replica', lagMs: () => lagMs }), view: { lagMs } },
       )
       return await client
         .transaction((transaction) => Promise.resolve(transaction.route?.decision ?? ''), {

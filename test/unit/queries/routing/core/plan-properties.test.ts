@@ -216,6 +216,7 @@ describe('every plan', () => {
   property(
     'lets a session stay at the copy that it names',
     ({ plan }) => plan.kind !== 'refuse',
-    ({ input, first }) => !reviewHeld(input, { peerId: first.peerId, leavesFor: 'any' }).moves,
+    ({ input, first }) =>
+      reviewHeld(input, { peerId: first.peerId, leavesFor: 'any' }).outcome === 'stay',
   )
 })
