@@ -3,6 +3,7 @@
  * copy (dispatch.ts), and differ only in what they do there.
  */
 import { anySignal } from '../../base/any-signal.ts'
+import { MeshError } from '../../base/errors.ts'
 import { assertPermit, exempt, type Permit } from '../../databases/copies/gate.ts'
 import type { Database } from '../../databases/database.ts'
 import { mayCommit } from '../../query-protocol/write-outcome.ts'
@@ -210,7 +211,13 @@ export class Placement {
       deadlineMs: startedMs + asked.timeoutMs,
       here: (sent, visit, route) =>
         onceFresh(sent, visit, async ({ after }, permit) => {
-          if (isAfterWrite(after)) await visit.database.untilLocalHas(after, signal)
+          const { database, peerId, consistency } = visit
+          if (isAfterWrite(after) && !database.isPrimaryAt(peerId))
+            await database.untilLocalHas(after, signal).catch((error: unknown) => {
+              // The session asks the primary itself whether a failover has lost its write.
+              const isLost = error instanceof MeshError && error.code === 'ERR_WRITE_LOST'
+              throw isLost ? behindError(database.name, peerId, consistency) : error
+            })
           return { connection: await connectHere(), route, permit }
         }),
       there: (sent, visit, { peerId }, { controller }) =>
