@@ -1,0 +1,130 @@
+/** What sessions learn of their writes and positions when the primary fails, or waits. */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import pg from 'pg'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { createNode, type OperatedNode } from '../../../src/index.ts'
+import { freePort } from '../../support/processes/free-port.ts'
+import { until } from '../../support/processes/nodes.ts'
+import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
+
+const COUNT = 'SELECT count(*)::int FROM orders'
+const BRING = "SELECT set_config('reedbase.after', $1, true)"
+
+async function open(port: number, database = 'shop', options = '') {
+  const client = new pg.Client({ host: '127.0.0.1', port, database, user: 'mesh', options })
+  const notices: string[] = []
+  client.on('error', () => undefined).on('notice', ({ message = '' }) => notices.push(message))
+  await client.connect()
+  onTestFinished(() => client.end())
+  const ask = async (text: string, ...values: unknown[]) =>
+    [await client.query<unknown[]>({ text, values, rowMode: 'array' })].flat().at(-1)?.rows[0]?.[0]
+  return Object.assign(ask, { notices })
+}
+
+/** A primary and its replica, each beside a node. Clients use the replica's. */
+async function startMesh(standby = '') {
+  const folder = await mkdtemp(join(tmpdir(), 'reedbase-failover-'))
+  const primary = await TestServer.create()
+  await primary.sql('CREATE TABLE orders (id int); CREATE TABLE batch (line text)')
+  const replica = await TestServer.replicaOf(primary, ['cluster_name = near'])
+  const nodes: OperatedNode[] = []
+  onTestFinished(async () => {
+    for (const node of nodes.toReversed()) await node.stop('the test is over')
+    for (const server of [primary, replica]) await server.remove()
+    await rm(folder, { recursive: true })
+  })
+  const waitFor = async (name: string) => {
+    await primary.sql(`ALTER SYSTEM SET synchronous_standby_names = '${name}'`)
+    await primary.sql('SELECT pg_reload_conf()')
+  }
+  await waitFor(standby)
+  const port = await freePort()
+  for (const [name, server] of Object.entries({ one: primary, two: replica }))
+    nodes.push(
+      await createNode({
+        ...{ name, dataDir: join(folder, name), listen: '127.0.0.1:0', cpuThreshold: 100 },
+        ...{ seeds: nodes[0]?.tcpMultiaddrs.slice(0, 1) ?? [], databases: { shop: server.url() } },
+        ...(server === replica && { postgres: { listen: `127.0.0.1:${port}` } }),
+      }),
+    )
+  const probe = await open(port, 'shop', '-c reedbase.consistency=strong')
+  const untilWriter = () =>
+    until('a primary', () => probe('SELECT count(*) FROM batch, txid_current()').catch(() => null))
+  await untilWriter()
+  const failOver = async () => {
+    await primary.stop()
+    await replica.promote()
+    await untilWriter()
+  }
+  return { primary, replica, port, node: nodes[1]!, failOver, waitFor }
+}
+
+describe.skipIf(postgresBin === null)('PostgreSQL sessions', () => {
+  it('are told once of a lost write, and of no other', async () => {
+    const { primary, replica, port, failOver } = await startMesh()
+    const [kept, undone, lost, guest] = await Promise.all([1, 2, 3, 4].map(() => open(port)))
+    await kept!('INSERT INTO orders VALUES (1)')
+    const keptAt = await kept!('SHOW reedbase.position')
+    await until('the replica', async () => (await replica.sql(COUNT)) === '1')
+    await replica.sql("ALTER SYSTEM SET primary_conninfo = ''")
+    await replica.sql('SELECT pg_reload_conf()')
+    await until('the cut', async () => (await primary.sql('TABLE pg_stat_replication')) === '')
+    await undone!('BEGIN; INSERT INTO orders VALUES (2); ROLLBACK')
+    await lost!('INSERT INTO orders VALUES (3)')
+    const lostAt = await lost!('SHOW reedbase.position')
+    await guest!(BRING, lostAt)
+    await failOver()
+
+    expect([await kept!(COUNT), kept!.notices]).toEqual([1, []])
+    expect(await undone!(COUNT)).toBe(1)
+    const advice = { hint: expect.stringMatching(/write again/i) }
+    await expect(lost!(COUNT)).rejects.toMatchObject(advice)
+    expect(await lost!(COUNT)).toBe(1)
+    for (const session of [guest!, await open(port)]) {
+      await expect(session(BRING, lostAt)).rejects.toMatchObject(advice)
+      expect(await session(BRING, keptAt)).toBe(keptAt)
+    }
+  })
+
+  it("keep their positions in a synchronous failover, beside another's unsent rows", async () => {
+    const { primary, port, node, failOver } = await startMesh('near')
+    const [job, writer] = [await open(primary.port, 'postgres'), await open(port)]
+    await job('BEGIN')
+    await writer('INSERT INTO orders VALUES (1)')
+    const written = await node.query('INSERT INTO orders VALUES (2)', {
+      database: 'shop',
+      after: '',
+    })
+    for await (const batch of written) void batch
+    // A rollback moves the position on, and flushes nothing. That leaves the job's rows unsent.
+    await job("INSERT INTO batch VALUES ('x')")
+    await writer('BEGIN READ WRITE; SELECT txid_current(); ROLLBACK')
+    const positions = [await writer('SHOW reedbase.position'), written.trailer()?.position]
+    await failOver()
+
+    for (const position of positions)
+      expect(await (await open(port))(BRING, position)).toBe(position)
+    expect(await writer(COUNT)).toBe(2)
+  })
+
+  it('are warned at a primary that hides a commit which they have seen', async () => {
+    const { primary, replica, port, waitFor } = await startMesh('near')
+    const reader = await open(port)
+    const atBoth = async () => [await reader(COUNT), await reader(`BEGIN READ WRITE; ${COUNT}`)]
+    expect([await atBoth(), reader.notices]).toEqual([[0, 0], []])
+    await reader('COMMIT')
+    await waitFor('gone')
+    const write = primary.sql('INSERT INTO orders VALUES (1)')
+    await until('the replica', async () => (await replica.sql(COUNT)) === '1')
+    await until('the warning', async () => {
+      expect(await atBoth()).toEqual([1, 0])
+      await reader('COMMIT')
+      return reader.notices.length > 0
+    })
+    expect(reader.notices).toEqual([expect.stringContaining('earlier reads have seen')])
+    await waitFor('')
+    await write
+  })
+})
