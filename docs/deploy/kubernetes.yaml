@@ -134,7 +134,8 @@ spec:
               failureThreshold: 2,
             }
           resources:
-            requests: { cpu: 250m, memory: 512Mi }
+            # The request is the node's share of an overloaded host. A CPU limit would delay its reads.
+            requests: { cpu: '1', memory: 512Mi }
             limits: { memory: 2Gi }
           securityContext:
             {

@@ -46,6 +46,8 @@ spec:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - name: PGPASSWORD
               valueFrom: { secretKeyRef: { name: reedbase-sidecar, key: password } }
+          # The request is the node's share of a busy pod. A CPU limit would delay every query.
+          resources: { requests: { cpu: 500m } }
           startupProbe:
             # It connects, because a killed node leaves its socket behind.
             exec:

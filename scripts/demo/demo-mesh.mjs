@@ -16,11 +16,10 @@ const farAway = ['--import', new URL('far-away.mjs', import.meta.url).href]
 const commandMs = 300_000
 const stopWaitMs = 5_000
 const logLinesShown = 8
-const hiddenFlags = [
-  ...['--listen', '--postgres-listen', '--http-listen'].flatMap((flag) => [flag, '127.0.0.1:0']),
-  // A node that waits for a processor answers late, and is no further away for that.
-  ...['--latency-threshold', '1m'],
-]
+const hiddenFlags = ['--listen', '--postgres-listen', '--http-listen'].flatMap((flag) => [
+  flag,
+  '127.0.0.1:0',
+])
 
 const isRunning = ({ child }) => child.exitCode === null && child.signalCode === null
 

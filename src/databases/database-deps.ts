@@ -20,6 +20,8 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
   readonly self: { readonly peerId: string; readonly name: string }
   /** Whether a drill pins the load of this node. */
   readonly isInDrill?: () => boolean
+  /** Whether this host is really short of CPU, by the thresholds of a database. */
+  readonly isStarved?: (database: string) => boolean
   /** The health of a member for queries on a database, over the route that they take. */
   readonly statusOf: (member: Pick<Member, 'state' | 'signed'>, database: string) => PeerStatus
   /** The shortest recent round trip to a peer; undefined if it has not been measured. */

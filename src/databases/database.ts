@@ -91,6 +91,10 @@ export class Database {
       ...deps,
       copies: this,
       hasRestarted: () => this.#hasRestarted,
+      isStarved: () =>
+        deps.isStarved?.(name) === true && !this.isOverloadedAt(this.primary?.peerId ?? ''),
+      askWritten: async () =>
+        (await this.questions.position(this.primary?.peerId))?.position ?? null,
       primaryCopy: () => this.questions.primaryCopy(),
       nearestReplica: () => this.copyAt(this.nearestCopy(({ isPrimary }) => !isPrimary) ?? ''),
       local: () => this.#local,

@@ -1,6 +1,6 @@
-/** Options of the node's process: its folder, shutdown, upgrade and log. */
+/** Options of the node's process: its folder, priority, shutdown, upgrade and log. */
 import { HOUR_MS } from '../base/options/core/ranges.ts'
-import { choice, inRange, path, text } from '../base/options/forms.ts'
+import { choice, inRange, onOff, path, text } from '../base/options/forms.ts'
 import type { OptionSpecs } from '../base/options/specs.ts'
 
 export const DATA_DIR_OPTION_SPECS = {
@@ -8,6 +8,14 @@ export const DATA_DIR_OPTION_SPECS = {
     form: path,
     default: '.reedbase',
     help: "Folder for the node's key, keyring and local socket. Set it to run several nodes on one host, each with its own folder.",
+  },
+} as const satisfies OptionSpecs
+
+export const PRIORITY_OPTION_SPECS = {
+  normalPriority: {
+    form: onOff,
+    default: false,
+    help: 'Do not raise the CPU priority of the node. Where Linux allows it, rdb start does so, to forward reads promptly from an overloaded host. Set it if another program on the host must come first.',
   },
 } as const satisfies OptionSpecs
 
@@ -43,6 +51,7 @@ export const LOG_OPTION_SPECS = {
 
 export const PROCESS_OPTION_SPECS = {
   ...DATA_DIR_OPTION_SPECS,
+  ...PRIORITY_OPTION_SPECS,
   ...SHUTDOWN_OPTION_SPECS,
   ...RESTART_OPTION_SPECS,
   ...LOG_OPTION_SPECS,

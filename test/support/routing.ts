@@ -98,7 +98,10 @@ export function testRouter({
     peerViews: () => [...peers],
     clock: new VirtualClock(),
   }
-  const monitor = { cores: 1, memoryPercent: 0, thresholdsFor: () => ({ memoryPercent: 90 }) }
+  const monitor = {
+    ...{ cores: 1, memoryPercent: 0, thresholdsFor: () => ({ memoryPercent: 90 }) },
+    ...{ drill: local.isInDrill, strain: { waitMs: local.cpuWaitMs ?? 0 } },
+  }
   const byName = new StrategySet({ random: createRandom(1) })
   const deps = {
     ...views,

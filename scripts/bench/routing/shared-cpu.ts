@@ -15,8 +15,6 @@ export class SharedCpu {
   #servedMs = 0
   #updatedAtMs = 0
   #usedMs = 0
-  #readUsedMs = 0
-  #readAtMs = 0
   #timer: Timer | null = null
 
   constructor(clock: Clock, cores: number) {
@@ -25,14 +23,23 @@ export class SharedCpu {
   }
 
   /** CPU use since the last call. */
-  readPercent(): number {
-    this.#update()
-    const elapsedMs = this.#clock.nowMs() - this.#readAtMs
-    const percent =
-      elapsedMs <= 0 ? 0 : (100 * (this.#usedMs - this.#readUsedMs)) / (elapsedMs * this.#cores)
-    this.#readAtMs = this.#clock.nowMs()
-    this.#readUsedMs = this.#usedMs
-    return Math.min(100, percent)
+  readonly readPercent = this.percentReader()
+
+  /** The jobs that a new one finds ahead of it, for each core. */
+  get jobsAhead(): number {
+    return Math.max(0, (this.#jobs.size + 1) / this.#cores - 1)
+  }
+
+  /** Returns a function that gives the CPU use since its last call. */
+  percentReader(): () => number {
+    let last = { atMs: 0, usedMs: 0 }
+    return () => {
+      this.#update()
+      const before = last
+      last = { atMs: this.#clock.nowMs(), usedMs: this.#usedMs }
+      const capacityMs = (last.atMs - before.atMs) * this.#cores
+      return capacityMs <= 0 ? 0 : Math.min(100, (100 * (last.usedMs - before.usedMs)) / capacityMs)
+    }
   }
 
   /** Returns the function that stops the work. */

@@ -6,6 +6,7 @@
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import type { Log } from '../log.ts'
+import { atNormalPriority } from './priority.ts'
 import { setWatchdog } from './watchdog.ts'
 import { background } from '../background.ts'
 import { type Clock, pause } from '../time/clock.ts'
@@ -76,10 +77,12 @@ async function execute(command: string, args: readonly string[]): Promise<void> 
 
 async function output(command: string, args: readonly string[]): Promise<string> {
   return await new Promise((resolve, reject) =>
-    execFile(command, args, { timeout: timeoutMs }, (error, stdout) => {
-      if (error === null) resolve(stdout)
-      else reject(error)
-    }),
+    atNormalPriority(() =>
+      execFile(command, args, { timeout: timeoutMs }, (error, stdout) => {
+        if (error === null) resolve(stdout)
+        else reject(error)
+      }),
+    ),
   )
 }
 

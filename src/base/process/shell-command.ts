@@ -1,6 +1,7 @@
 /** Runs a command of the configuration file in the system's shell. */
 import { spawn } from 'node:child_process'
 import { StringDecoder } from 'node:string_decoder'
+import { atNormalPriority } from './priority.ts'
 
 /** Maximum characters kept from the end of the output. */
 const OUTPUT_CHARACTERS_MAX = 4_000
@@ -19,12 +20,14 @@ export async function runShellCommand(
   { timeoutMs, cwd }: { readonly timeoutMs: number; readonly cwd: string },
 ): Promise<ShellResult> {
   const isGroup = process.platform !== 'win32'
-  const child = spawn(command, {
-    shell: true,
-    cwd,
-    detached: isGroup,
-    stdio: ['ignore', 'pipe', 'pipe'],
-  })
+  const child = atNormalPriority(() =>
+    spawn(command, {
+      shell: true,
+      cwd,
+      detached: isGroup,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    }),
+  )
   let output = ''
   for (const stream of [child.stdout, child.stderr]) {
     const decoder = new StringDecoder('utf8')

@@ -28,6 +28,7 @@ import {
 import { type CliContext, Exit } from '../context.ts'
 import { checkNewAddresses } from './new-addresses.ts'
 import { argsOf } from './start-file.ts'
+import { atNormalPriority } from '../../base/process/priority.ts'
 import { setWatchdog } from '../../base/process/watchdog.ts'
 
 /** Exit code that makes a service manager start the node again (EX_TEMPFAIL). */
@@ -155,21 +156,25 @@ async function checkProgram(isUpgraded: boolean): Promise<void> {
     })
   const program = resolve(process.argv[1] ?? '')
   await new Promise<void>((done, reject) => {
-    const child = execFile(
-      process.execPath,
-      [...process.execArgv, program, 'version'],
-      (error, _stdout, stderr) => {
-        watchdog.cancel()
-        if (error === null) done()
-        else
-          reject(
-            new MeshError(
-              isUpgraded ? 'ERR_UPGRADE_FAILED' : 'ERR_CANNOT_RESTART',
-              `the ${isUpgraded ? 'upgraded' : 'installed'} program does not run: ${stderr.trim() === '' ? error.message : stderr.trim()}`,
-              isUpgraded ? {} : { nextStep: 'Install or build it again, then repeat the restart.' },
-            ),
-          )
-      },
+    const child = atNormalPriority(() =>
+      execFile(
+        process.execPath,
+        [...process.execArgv, program, 'version'],
+        (error, _stdout, stderr) => {
+          watchdog.cancel()
+          if (error === null) done()
+          else
+            reject(
+              new MeshError(
+                isUpgraded ? 'ERR_UPGRADE_FAILED' : 'ERR_CANNOT_RESTART',
+                `the ${isUpgraded ? 'upgraded' : 'installed'} program does not run: ${stderr.trim() === '' ? error.message : stderr.trim()}`,
+                isUpgraded
+                  ? {}
+                  : { nextStep: 'Install or build it again, then repeat the restart.' },
+              ),
+            )
+        },
+      ),
     )
     const watchdog = setWatchdog({ pid: child.pid, limitMs: versionMsMax }, () => {
       reject(

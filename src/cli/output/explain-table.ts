@@ -21,6 +21,7 @@ const TERMS = [
   ['distanceMs', 'Distance'],
   ['questionMs', 'Question'],
   ['lagMs', 'Lag'],
+  ['cpuWaitMs', 'Own CPU'],
   ['queueMs', 'Queue'],
   ['serviceMs', 'Service'],
   ['totalMs', 'Total'],

@@ -8,6 +8,7 @@ import { ClientRecord } from './client-record.ts'
 import type { Copy } from './copy.ts'
 import { Gate, type StandingDemand } from './gate.ts'
 import { LagWaits } from './lag-waits.ts'
+import { LevelPeers } from './level-peers.ts'
 import { ReadPositions, type ReadPositionsDeps } from './read-positions.ts'
 import { ReplicaProgress } from './replica-progress.ts'
 import { SeenStates } from './seen-states.ts'
@@ -26,6 +27,10 @@ export interface FreshReadsDeps extends ReadPositionsDeps {
   readonly hasRestarted?: () => boolean
   /** The copy that answers as the primary, or else the one that did last. */
   readonly primaryCopy?: () => Copy | null
+  /** Whether this host is short of CPU, and the primary's is not. */
+  readonly isStarved?: () => boolean
+  /** Asks the primary how far it has written its log. Never rejects. */
+  readonly askWritten?: () => Promise<string | null>
   readonly nearestReplica?: () => Copy | null
   readonly copies: {
     readonly isReplicated: boolean
@@ -44,6 +49,7 @@ export class FreshReads {
   readonly receipts: WriteReceipts
   readonly #seen: SeenStates
   readonly #lagWaits: LagWaits
+  readonly #levelPeers: LevelPeers
   readonly #clients = new WeakMap<object, ClientRecord>()
   readonly #ofReplicas: SharedQuestion<unknown>
   /** The replicas that `latest` reads have been sent to. */
@@ -80,6 +86,8 @@ export class FreshReads {
       reaches: ask,
       clock,
     })
+    const askWritten = deps.askWritten ?? (() => Promise.resolve(null))
+    this.#levelPeers = new LevelPeers({ askWritten, askShown: positionAt, clock })
     this.#seen = new SeenStates({
       ask: async (peerId, position) => (await ask(peerId, position)) === true,
       positionAt,
@@ -141,10 +149,29 @@ export class FreshReads {
   async requiredAt(peerId: string, level: ReadLevel): Promise<string | null> {
     const known = this.knownRequiredAt(peerId, level)
     if (known !== null || this.#deps.copies.copyAt(peerId)?.hasPositions !== true) return known
-    const position = await this.positions.required(peerId, level)
+    const position =
+      (this.#sparesLocal(peerId, level) ? await this.#ifLevel(peerId) : null) ??
+      (await this.positions.required(peerId, level))
     return position !== null && level === 'latest' && this.#needsFloor(peerId)
       ? await this.#withFloor(peerId, position)
       : position
+  }
+
+  /** Whether a read would have to wait for a starved local replica's position. */
+  #sparesLocal(peerId: string, level: ReadLevel): boolean {
+    const { self, local, isStarved, isPrimaryUp } = this.#deps
+    if (level !== 'node' || peerId === self.peerId || isStarved?.() !== true) return false
+    const isReplica = local()?.engineKind === 'postgres' && local()?.isSource === false
+    return isReplica && isPrimaryUp() && !this.positions.isPrimaryFar
+  }
+
+  /** Returns what such a read requires, unless the peer is behind the primary. */
+  async #ifLevel(peerId: string): Promise<string | null> {
+    const [level, written] = await Promise.all([
+      this.#levelPeers.positionAt(peerId),
+      this.positions.written(),
+    ])
+    return level === null || written === null ? null : laterPosition(written, level)
   }
 
   /** Whether each read at a copy has to wait for the primary's position. It holds for an epoch. */
@@ -218,6 +245,7 @@ export class FreshReads {
   handleEpoch(): void {
     this.positions.handleEpoch()
     this.progress.handleEpoch()
+    this.#levelPeers.forget()
     this.gate.handleEpoch()
     this.standbys.handleEpoch()
     this.receipts.handleEpoch()

@@ -6,6 +6,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { readFile, rm } from 'node:fs/promises'
 import { extname } from 'node:path'
 import { keptPath, runningNodePath } from '../../base/builds/kept-build.ts'
+import { atNormalPriority } from '../../base/process/priority.ts'
 import { connectLocal } from '../../base/local/connect-local.ts'
 import { background, guarded } from '../../base/background.ts'
 import {
@@ -93,13 +94,15 @@ export class EngineProcess {
     const { socketPath, clock } = deps
     this.#deps = deps
     this.#answeredMs = this.#lastUsedMs = clock.nowMs()
-    this.#child = fork(keptPath(entry), [socketPath], {
-      execPath: runningNodePath(),
-      execArgv: extension === '.ts' ? sourceFlags : [],
-      // An engine computes on libuv's pool, whose four threads are too few for queries at once.
-      env: { UV_THREADPOOL_SIZE: '16', ...process.env },
-      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-    })
+    this.#child = atNormalPriority(() =>
+      fork(keptPath(entry), [socketPath], {
+        execPath: runningNodePath(),
+        execArgv: extension === '.ts' ? sourceFlags : [],
+        // An engine computes on libuv's pool, whose four threads are too few for queries at once.
+        env: { UV_THREADPOOL_SIZE: '16', ...process.env },
+        stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+      }),
+    )
     this.#connections = new QueryConnections({
       open: (_target, protocol, signal) =>
         connectLocal(socketPath, protocol, { signal, timeoutMs: CONNECT_TIMEOUT_MS }),

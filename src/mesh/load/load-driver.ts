@@ -1,6 +1,7 @@
 /** Reads the load of this host once a second, and reports what the load machine decides. */
 import type { LoadEffect, LoadMonitor } from './core/load-monitor.ts'
 import { background } from '../../base/background.ts'
+import { GLANCE_MS, type Glance } from './core/strain.ts'
 import type { LoadSnapshot, LoadThresholds, LoadReading } from './core/types.ts'
 import type { LoadDigest } from '../membership/core/types.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
@@ -9,6 +10,8 @@ import type { Log } from '../../base/log.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 
 const readingIntervalMs = 1_000
+/** Glances end this long after routing has last asked, so that an idle node takes none. */
+const GLANCES_FOR_MS = 5_000
 
 export interface LoadDriverDeps {
   readonly monitor: LoadMonitor
@@ -32,6 +35,8 @@ export class LoadDriver {
   readonly #deps: LoadDriverDeps
   readonly #timer: MachineTimer
   #readingTimer: Timer | null = null
+  #glanceTimer: Timer | null = null
+  #glancesUntilMs = -Infinity
   #isStopped = false
   #last: { readonly reading: LoadReading; readonly atWallMs: number } | null = null
   readonly counters = { readings: 0, readingFailures: 0 }
@@ -82,6 +87,7 @@ export class LoadDriver {
     this.#isStopped = true
     this.#timer.stop()
     this.#readingTimer?.cancel()
+    this.#glanceTimer?.cancel()
     this.#deps.probe.close()
   }
 
@@ -97,6 +103,7 @@ export class LoadDriver {
       const effects = monitor.handleReading(nowMs, reading)
       const news =
         serviceTimesMs === undefined ? [] : monitor.handleServiceTimes(nowMs, serviceTimesMs())
+      if (monitor.isStrainWanted) this.#keepGlancing(nowMs)
       // One snapshot reports both.
       const isPublished = effects.some(({ kind }) => kind === 'publish')
       this.#perform(isPublished ? effects : [...effects, ...news])
@@ -106,6 +113,27 @@ export class LoadDriver {
       if (this.counters.readingFailures % 60 === 1)
         log.warn({ err: error }, 'reading the load of this host failed')
     }
+  }
+
+  #keepGlancing(nowMs: number): void {
+    this.#deps.monitor.isStrainWanted = false
+    this.#glancesUntilMs = nowMs + GLANCES_FOR_MS
+    if (this.#glanceTimer === null) this.#glance()
+  }
+
+  readonly #glance = (): void => {
+    const { probe, monitor, clock } = this.#deps
+    this.#glanceTimer = null
+    let glance: Glance | null = null
+    try {
+      glance = probe.glance?.() ?? null
+    } catch {
+      // The process is out of file descriptors. The next reading fails too, and reports that.
+    }
+    const goesOn = clock.nowMs() < this.#glancesUntilMs
+    if (glance !== null && goesOn) monitor.strain.handleGlance(glance)
+    else monitor.strain.clear()
+    if (goesOn) this.#glanceTimer = clock.setTimer(GLANCE_MS, this.#glance)
   }
 
   #armReading(): void {

@@ -228,6 +228,8 @@ export interface NodeSettings {
    * Command that upgrades the program. Only `rdb start` uses it: a program restarts its own node.
    */
   readonly upgradeCommand?: string
+  /** Only `rdb start` uses it: a node never changes the priority of a program. */
+  readonly normalPriority?: boolean
   readonly routing?: RoutingSettings
   readonly membership?: { readonly preset?: MembershipPreset } & {
     readonly [Name in keyof MembershipOptions as WithoutUnit<Name>]?: number | Duration

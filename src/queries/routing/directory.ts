@@ -74,6 +74,8 @@ export class PeerDirectory {
     const owner = databases.get(database)
     const { local } = owner
     const load = monitor.loadFor(database)
+    const mayLeave = local !== null && !local.isPrivate && !isForwarded && owner.hasOtherCopies
+    const cpuPercent = mayLeave ? monitor.strainFor(database) : null
     return {
       peerId,
       name: membership.nameOf(peerId),
@@ -90,6 +92,14 @@ export class PeerDirectory {
       overloadReason:
         load.reason ??
         (isQueueing ? `${waitingTotal} queries wait behind ${running} running ones` : null),
+      strain:
+        cpuPercent === null
+          ? null
+          : {
+              reason: `CPU ${Math.ceil(cpuPercent)}% exceeds threshold ${load.thresholds.cpuPercent}% at the moment`,
+              excessRatio: excessRatio({ cpuPercent, memoryPercent: 0 }, load.thresholds),
+            },
+      cpuWaitMs: monitor.strain.waitMs,
       cpuPercent: monitor.cpuPercent,
       memoryPercent: monitor.memoryPercent,
       inFlight: running + waitingTotal,

@@ -13,6 +13,7 @@ import { canRelieve } from './core/load-sharing.ts'
 import type { RoutingOptions } from './core/options.ts'
 import { ReadCosts } from './core/read-costs.ts'
 import { SlowServers, type Slowness } from './core/slow-servers.ts'
+import { Starvation, STARVED_WAIT_MS, type StarvedTimes } from './core/starvation.ts'
 import type { LocalView, PeerView } from './core/types.ts'
 
 const OUTLINE_CHARACTERS_MAX = 1_000
@@ -21,7 +22,10 @@ const VALUES = /'[^']*'|\b\d[\d., ]*/g
 export interface ReadTimesDeps {
   readonly selfPeerId: string
   readonly databases: Pick<Databases, 'get'>
-  readonly monitor: Pick<LoadMonitor, 'cores' | 'drill' | 'memoryPercent' | 'thresholdsFor'>
+  readonly monitor: Pick<
+    LoadMonitor,
+    'cores' | 'drill' | 'memoryPercent' | 'strain' | 'thresholdsFor'
+  >
   readonly localView: (database: string) => LocalView
   readonly peerViews: (database: string) => readonly PeerView[]
   readonly options: RoutingOptions
@@ -44,6 +48,7 @@ interface Learned {
   readonly slow: SlowServers
   readonly costs: ReadCosts
   readonly paces: Paces
+  readonly starvation: Starvation
 }
 
 export class ReadTimes {
@@ -65,6 +70,18 @@ export class ReadTimes {
   /** Returns null until a copy has answered a read. */
   pacesOf(database: Database): Paces | null {
     return this.#learned.get(database)?.paces ?? null
+  }
+
+  starvedTimesOf(database: Database, usualMs: number): StarvedTimes | null {
+    if (!this.#isStarved) return null
+    return (
+      this.#learned.get(database)?.starvation.timesOf(this.#deps.clock.nowMs(), usualMs) ?? null
+    )
+  }
+
+  get #isStarved(): boolean {
+    const { drill, strain } = this.#deps.monitor
+    return !drill && strain.waitMs >= STARVED_WAIT_MS
   }
 
   /**
@@ -111,13 +128,20 @@ export class ReadTimes {
     const copy = database.copyAt(peerId)
     if (copy === null) return
     const isPostgres = copy.engineKind === 'postgres'
-    const { slow, costs, paces } = this.#of(database)
+    const { slow, costs, paces, starvation } = this.#of(database)
     if (!isRead) return database.local === null ? undefined : costs.handleOther(outlineOf(sql))
     const nowMs = statement.endedMs ?? clock.nowMs()
     const outline = outlineOf(sql)
     // Distance is not slowness.
     const workMs = Math.max(0, durationMs - (copy.roundTripMs ?? 0))
     const read = { peerId, outline, workMs, running }
+    if (this.#isStarved) {
+      const isLocal = peerId === selfPeerId
+      // The question for a replica's position has woken the node once more.
+      const askedMs = isLocal || copy.isPrimary ? 0 : monitor.strain.waitMs
+      const usualMs = paces.usualMs(outline)
+      starvation.handleRead(nowMs, { isLocal, durationMs: workMs + askedMs, usualMs })
+    }
     paces.handleRead(nowMs, read)
     if (isPostgres) slow.handleRead(nowMs, read)
     if (database.local === null) costs.handleRead(nowMs, outline, workMs, 1)
@@ -132,7 +156,8 @@ export class ReadTimes {
       const slow = new SlowServers(this.#deps.options, (peerId) =>
         this.#maySuspect(database, peerId),
       )
-      this.#learned.set(database, (learned = { slow, costs: new ReadCosts(), paces: new Paces() }))
+      learned = { slow, costs: new ReadCosts(), paces: new Paces(), starvation: new Starvation() }
+      this.#learned.set(database, learned)
     }
     return learned
   }

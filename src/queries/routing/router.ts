@@ -188,8 +188,10 @@ export class Router {
     const asksPrimary = isReplicated && (level === 'strong' || level === 'latest')
     // Copies without a primary may differ, so a mere queue moves no query among them.
     const leavesQueue = isConnection(request) || (isStatement(request) && isReplicated)
+    const usualMs = costMs === 0 ? paces.shortMs : costMs === Infinity ? paces.meanMs : costMs
     return {
-      usualMs: costMs === 0 ? paces.shortMs : costMs === Infinity ? paces.meanMs : costMs,
+      usualMs,
+      starved: readTimes?.starvedTimesOf(owner, usualMs) ?? null,
       distanceMsTo: (peer) => {
         const directMs = owner.copyAt(peer.peerId)?.roundTripMs
         if (routeTo(peer.peerId) === null) return directMs ?? measuredLatencyMs(peer)

@@ -32,6 +32,8 @@ export interface Layout {
   readonly hasReports: boolean
   /** Whether a read at a replica must first ask the primary, and then wait for its commits. */
   readonly seesEveryCommit: boolean
+  /** Whether the nodes get the CPU before the other work of their hosts. */
+  readonly hasPriority: boolean
 }
 
 /** Bounds the time of a run. Layouts with short reads and many cores thus have little load. */
@@ -77,5 +79,6 @@ export function layoutOf(seed: number): Layout {
   })
   const hasReports = hasHomes || oneOf(true, false)
   const seesEveryCommit = random() < (hasHomes ? 0.25 : 0.75)
-  return { seed, copies, entries, readsMs, pauseMs, hasReports, seesEveryCommit }
+  const hasPriority = oneOf(true, false)
+  return { seed, copies, entries, readsMs, pauseMs, hasReports, seesEveryCommit, hasPriority }
 }

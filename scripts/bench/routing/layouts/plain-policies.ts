@@ -1,7 +1,7 @@
 /** Plain balancers, which choose among the copies that the product's rule allows. */
 import { randomInteger } from '../../../../src/base/core/random.ts'
 import { WORTH_FORWARDING_MS } from '../../../../src/queries/routing/core/read-costs.ts'
-import type { Entry, Policy } from './run.ts'
+import { isPressed, type Entry, type Host, type Policy } from './run.ts'
 
 export const PLAIN_POLICIES: Readonly<Record<string, Policy>> = {
   'stay at home': (entry) => (_sql, medianMs) => ({
@@ -31,7 +31,9 @@ function allowed({ layout, hosts, home, inFlight }: Entry, medianMs: number): re
   if (home === null) return healthy.length > 0 ? healthy : all
   const hasQueue = (inFlight[home] ?? 0) >= (hosts[home]?.cores ?? 0)
   if (healthy.length === 0) return hasQueue ? all : [home]
-  return healthy.includes(home) && !hasQueue ? [home] : healthy
+  const others = healthy.filter((at) => at !== home)
+  if (isPressed(hosts[home] as Host) && others.length > 0) return others
+  return hasQueue ? healthy : [home]
 }
 
 function lowestOf(copies: readonly number[], figures: readonly number[]): number[] {

@@ -1,6 +1,7 @@
 /** Lets the router of a checkout place the reads, and learn from them as `Placement` has it do. */
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { LoadMonitor } from '../../../../src/mesh/load/core/load-monitor.ts'
 import { FROM_CLIENT } from '../../../../src/queries/placement/routable.ts'
 import { FeedbackBook } from '../../../../src/queries/routing/core/feedback/feedback.ts'
 import { excessRatio } from '../../../../src/queries/routing/core/load-sharing.ts'
@@ -31,7 +32,7 @@ function openRouter(build: Build, entry: Entry): ReturnType<Policy> {
   const { hosts, home, random, time: clock } = entry
   const [owner, options] = [databaseOf(entry) as never, parseRoutingOptions()]
   const feedback = new FeedbackBook({}, random)
-  const { monitor } = hosts[home ?? 0] as Host
+  const monitor = hosts[home ?? -1]?.monitor ?? new LoadMonitor({ peerId: 'entry' })
   const others = hosts.map((_, at) => at).filter((at) => at !== home)
   const views = {
     selfPeerId: String(home),
@@ -109,6 +110,7 @@ function localView(
   slowness: ReturnType<Times.ReadTimes['slownessOf']>,
 ): LocalView {
   const host = hosts[home ?? -1]
+  const strain = host?.monitor.strainFor('db') ?? null
   return {
     peerId: String(home),
     name: 'entry',
@@ -118,6 +120,17 @@ function localView(
     draining: false,
     overloaded: host?.monitor.overloaded ?? false,
     overloadReason: null,
+    strain:
+      host === undefined || strain === null
+        ? null
+        : {
+            reason: '',
+            excessRatio: excessRatio(
+              { cpuPercent: strain, memoryPercent: 0 },
+              host.monitor.options,
+            ),
+          },
+    cpuWaitMs: host?.monitor.strain.waitMs ?? 0,
     cpuPercent: host?.monitor.cpuPercent ?? 0,
     memoryPercent: 20,
     inFlight: host?.inFlight ?? 0,

@@ -1,9 +1,11 @@
 /**
  * Runs the clients of a layout in virtual time. Reads, questions to the primary, relaying and other
- * programs share the cores of a host. Load is judged by the product's monitor, once a second.
+ * programs share the cores of a host. A node without priority also waits for a core each time that
+ * it wakes. Load is judged by the product's monitor.
  */
 import { createRandom, randomInteger, type Random } from '../../../../src/base/core/random.ts'
 import { LoadMonitor } from '../../../../src/mesh/load/core/load-monitor.ts'
+import { GLANCE_MS } from '../../../../src/mesh/load/core/strain.ts'
 import { lognormal } from '../engines.ts'
 import { SharedCpu } from '../shared-cpu.ts'
 import { VirtualTime } from '../virtual-time.ts'
@@ -11,6 +13,8 @@ import type { CopyLayout, EntryLayout, Layout } from './layout.ts'
 
 const QUESTION_CPU_MS = 0.1
 const RELAY_CPU_MS = 0.1
+/** A node that wakes waits this long for each job ahead of it, unless it has priority. */
+const SLICE_MS = 1.5
 const FOREIGN_JOB_MS = 20
 /** A copy's first reads take this much longer, as with new connections and empty caches. */
 const COLD = { reads: 2, ms: 100 }
@@ -21,6 +25,8 @@ const MEASURED = { msMin: 10_000, readsMin: 2_000 }
 export interface Host extends CopyLayout {
   readonly cpu: SharedCpu
   readonly monitor: LoadMonitor
+  /** The time that the host's node would now wait for a core. */
+  readonly waitMs: () => number
   reads: number
   inFlight: number
   reportedInFlight: number
@@ -57,7 +63,7 @@ export function runLayout(layout: Layout, policy: Policy): Outcome {
   const time = new VirtualTime()
   const seeds = createRandom(layout.seed)
   const newRandom = (): Random => createRandom(randomInteger(seeds, 2 ** 31))
-  const hosts = layout.copies.map((copy) => startHost(copy, time, newRandom()))
+  const hosts = layout.copies.map((copy) => startHost(copy, layout, time, newRandom()))
   const measured = { reads: 0, ms: 0, strays: 0 }
   for (const given of layout.entries) {
     const [inFlight, waiting] = [hosts.map(() => 0), { now: 0, mean: 0 }]
@@ -77,10 +83,11 @@ export function runLayout(layout: Layout, policy: Policy): Outcome {
   return { meanMs: measured.ms / measured.reads, strayRatio: measured.strays / measured.reads }
 }
 
-function startHost(copy: CopyLayout, time: VirtualTime, random: Random): Host {
+function startHost(copy: CopyLayout, layout: Layout, time: VirtualTime, random: Random): Host {
   const { cores, foreignRatio } = copy
   const [cpu, monitor] = [new SharedCpu(time, cores), new LoadMonitor({ peerId: 'host' })]
-  const host = { ...copy, cpu, monitor, reads: 0, inFlight: 0, reportedInFlight: 0 }
+  const waitMs = (): number => (layout.hasPriority ? 0 : SLICE_MS * cpu.jobsAhead)
+  const host = { ...copy, cpu, monitor, waitMs, reads: 0, inFlight: 0, reportedInFlight: 0 }
   const others = { memoryPercent: 20, memoryBytes: 1e8, processCpuPercent: 0, eventLoopDelayMs: 0 }
   const readLoad = (): void => {
     monitor.handleReading(time.nowMs(), { ...others, cores, cpuPercent: cpu.readPercent() })
@@ -88,6 +95,12 @@ function startHost(copy: CopyLayout, time: VirtualTime, random: Random): Host {
     time.setTimer(1_000, readLoad)
   }
   readLoad()
+  const percentSinceGlance = cpu.percentReader()
+  const glance = (): void => {
+    monitor.strain.handleGlance({ cpuPercent: percentSinceGlance(), waitMs: waitMs() })
+    time.setTimer(GLANCE_MS, glance)
+  }
+  glance()
   const runForeign = (): void => {
     const pauseMs = exponential(random, FOREIGN_JOB_MS * (1 / foreignRatio - 1))
     time.setTimer(pauseMs, () => cpu.work(FOREIGN_JOB_MS, runForeign))
@@ -134,7 +147,12 @@ function strays({ hosts, home, inFlight }: Entry, to: Host): boolean {
     return false
   const { cpuPercent, options } = to.monitor
   const isMuchSooner = 2 * to.slowness <= local.slowness
-  return !local.monitor.overloaded || (cpuPercent >= options.cpuPercent && !isMuchSooner)
+  return !isPressed(local) || (cpuPercent >= options.cpuPercent && !isMuchSooner)
+}
+
+/** Whether the product's rule has a host give way. */
+export function isPressed({ monitor }: Host): boolean {
+  return monitor.overloaded || monitor.strainFor('db') !== null
 }
 
 function whenFresh(entry: Entry, at: number, done: () => void): void {
@@ -150,8 +168,10 @@ function whenFresh(entry: Entry, at: number, done: () => void): void {
 function visit(entry: Entry, at: number, cpuMs: number, done: () => void): void {
   const { hosts, home, distancesMs, time } = entry
   const { cpu, slowness } = hosts[at] as Host
-  if (at === home) return void cpu.work(cpuMs * slowness, done)
-  const relay = home === null ? done : () => hosts[home]?.cpu.work(RELAY_CPU_MS, done)
+  const own = hosts[home ?? -1]
+  const wake = (): void => void time.setTimer(own?.waitMs() ?? 0, done)
+  if (at === home) return void cpu.work(cpuMs * slowness, wake)
+  const relay = own === undefined ? done : () => own.cpu.work(RELAY_CPU_MS, wake)
   const oneWayMs = (distancesMs[at] as number) / 2
   time.setTimer(oneWayMs, () => cpu.work(cpuMs * slowness, () => time.setTimer(oneWayMs, relay)))
 }

@@ -81,6 +81,7 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
       ? configured
       : await lastConfiguration(state.lastStart, dataDir)
   const served = await servedNames(node.at(dataDir), state, options)
+  const pid = state.isAnswering ? (state.runtime?.pid ?? null) : null
   const found = [
     ...(await host.softwareFindings()),
     finding,
@@ -109,7 +110,8 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
     ...sockets.socketFindings(options?.databases ?? []),
     host.yearFinding(context.wallMs()),
     state.exists ? await host.diskFinding(dataDir) : null,
-    await host.filesFinding(state.isAnswering ? (state.runtime?.pid ?? null) : null),
+    await host.filesFinding(pid),
+    pid === null ? null : await host.cpuWaitFinding(pid),
     await host.udpBufferFinding(),
   ].filter((one) => one !== null)
   const areas = [...new Set(found.map(({ area }) => area))]

@@ -151,6 +151,8 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     { LogCopy },
     { collectBuffersEarly },
     { boundHeapGrowth, collectAfterStart },
+    { raisePriority, restorePriority },
+    { systemClock },
     { logFileOf, readyMessage, startFileOf },
     { serviceManager },
     { warnUnlessKept },
@@ -166,6 +168,8 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     import('../../logs/log-copy.ts'),
     import('../../../base/process/buffer-collection.ts'),
     import('../../../base/process/heap-growth.ts'),
+    import('../../../base/process/priority.ts'),
+    import('../../../base/time/system-clock.ts'),
     import('../../node-process/start-file.ts'),
     import('../../../base/process/service-manager.ts'),
     import('../../../base/builds/kept-build.ts'),
@@ -224,6 +228,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     const watched = manager.whileWorking(starting, serviceLimitsMs.start)
     const node = await unlessStuck(watched, signals.first, { log, context })
     copy?.start(log)
+    if (context.ownsProcess && !options.normalPriority) raisePriority(systemClock)
     reloadOnHangUp(node, log, context)
     await manager.ready(`${options.name} serves ${counted(options.databases.length, 'database')}`)
     await context.notifyParent(readyMessage)
@@ -238,10 +243,12 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
       await manager.whileWorking(node.stop(signal), options.drainMs + serviceLimitsMs.close)
     }
     // A restart replaces the process.
+    restorePriority()
     await copy?.flush()
     await restarter.finish()
     if (signal === null) throw new Exit(0)
   } finally {
+    restorePriority()
     await copy?.flush()
     signals.release()
   }

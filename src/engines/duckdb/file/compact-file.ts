@@ -6,7 +6,7 @@
 import { chmod, mkdtemp, rename, rm, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import duckdb from '@duckdb/node-bindings'
-import { grantedMemoryBytes } from '../../../base/process/granted-memory.ts'
+import { grantedMemoryBytes } from '../../../base/process/granted.ts'
 import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { openDatabase, strings } from '../raw-database.ts'
 import { readFailure } from '../sql-error.ts'

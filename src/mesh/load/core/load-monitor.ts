@@ -25,6 +25,7 @@ import type {
   ReportedForecast,
 } from './types.ts'
 import { reachesThreshold, roundBeside } from './overload-text.ts'
+import { Strain } from './strain.ts'
 
 const smoothingReadings = 3
 /** Delay of the first snapshot, so that it rests on three readings. */
@@ -72,6 +73,9 @@ interface DatabaseJudge {
 }
 
 export class LoadMonitor {
+  readonly strain = new Strain()
+  /** Set whenever routing asks about the strain. The driver glances only for a while after that. */
+  isStrainWanted = false
   #options: LoadOptions
   readonly #peerId: string
   readonly #deadlines = new Deadlines<Deadline>()
@@ -202,6 +206,15 @@ export class LoadMonitor {
   coresFor(database: string): number {
     const isIgnored = this.#drill !== null || this.thresholdsFor(database).cpuPercent >= 100
     return isIgnored ? Infinity : Math.ceil(this.#cores)
+  }
+
+  /** Returns the CPU of the last moments if that should move the database's reads; otherwise null. */
+  strainFor(database: string): number | null {
+    const { cpuPercent } = this.thresholdsFor(database)
+    if (cpuPercent >= 100 || this.#drill !== null) return null
+    this.isStrainWanted = true
+    const isStarting = this.#cpuReadings.length < smoothingReadings
+    return !isStarting && this.strain.cpuPercent > cpuPercent ? this.strain.cpuPercent : null
   }
 
   /** Returns the thresholds of the database, or else those of the node. O(1). */

@@ -18,12 +18,12 @@ export interface CpuTicks {
 const CPUS_MAX = 8_192
 
 /** Returns zeros when the system offers no counters. */
-export function readHostCpu(procRoot = '/proc'): CpuTicks {
+export function readHostCpu(procRoot = '/proc', cpuNumbers = allowedCpus(procRoot)): CpuTicks {
   const listed = parseStat(readPseudoFile(join(procRoot, 'stat')) ?? '')
   const whole = listed.get('cpu')
   listed.delete('cpu')
   if (listed.size === 0 && whole !== undefined) return whole
-  const allowed = allowedCpus(procRoot).map((cpu) => listed.get(`cpu${cpu}`))
+  const allowed = cpuNumbers.map((cpu) => listed.get(`cpu${cpu}`))
   // LXC lists only the container's CPUs, from 0 on, while the affinity keeps the host's numbers.
   return allowed.length > 0 && allowed.every((ticks) => ticks !== undefined)
     ? sumOf(allowed)
@@ -75,7 +75,7 @@ function sumOf(counters: readonly CpuTicks[]): CpuTicks {
 }
 
 /** Reads the affinity of this process: "0-3,8" → [0, 1, 2, 3, 8]; empty when unknown. */
-function allowedCpus(procRoot: string): number[] {
+export function allowedCpus(procRoot = '/proc'): number[] {
   const status = readPseudoFile(join(procRoot, 'self/status')) ?? ''
   const numbers: number[] = []
   for (const range of /^Cpus_allowed_list:\s*(\S+)/m.exec(status)?.[1]?.split(',') ?? []) {

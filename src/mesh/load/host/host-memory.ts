@@ -2,6 +2,7 @@
  * Reads the memory of this host. systeminformation does so on Linux. On other systems it would
  * start shells for each reading.
  */
+import { existsSync } from 'node:fs'
 import { freemem, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { background } from '../../../base/background.ts'
@@ -39,7 +40,8 @@ export function hostMemoryReader({
 }: HostMemorySources = {}): () => HostMemory | Promise<HostMemory> {
   const meminfo = platform === 'linux' ? readPseudoFile(join(procRoot, 'meminfo')) : null
   // Without this file, systeminformation would count the file cache as used memory.
-  if (/^MemTotal:\s+[1-9].*^Mem(Free|Available):\s+\d/ms.test(meminfo ?? '')) return linuxReader()
+  if (/^MemTotal:\s+[1-9].*^Mem(Free|Available):\s+\d/ms.test(meminfo ?? ''))
+    return linuxReader(procRoot)
   let macUsedBytes: number | null = null
   let macReadAtMs = -Infinity
   let hasReported = false
@@ -72,19 +74,29 @@ export function hostMemoryReader({
  * systeminformation reads on the thread pool, which a busy program may fill. Only the first call
  * waits for it. Later calls return the previous reading, so that the CPU is still reported on time.
  */
-function linuxReader(): () => HostMemory | Promise<HostMemory> {
+function linuxReader(procRoot: string): () => HostMemory | Promise<HostMemory> {
   const { mem } = systemInformation('memory')
+  const zfsFile = join(procRoot, 'spl/kstat/zfs/arcstats')
   let last: HostMemory | null = null
   let reading: Promise<HostMemory> | null = null
   const read = async (): Promise<HostMemory> => {
     const { total, available, dirty } = await mem()
     reading = null
+    const availableBytes = Math.min(total, available + reclaimableZfsBytes(zfsFile))
     // `mem` never rejects. It leaves `dirty` null if it could not open the file.
-    if (dirty !== null || last === null) last = { totalBytes: total, availableBytes: available }
+    if (dirty !== null || last === null) last = { totalBytes: total, availableBytes }
     return last
   }
   return () => {
     reading ??= read()
     return last ?? reading
   }
+}
+
+/** `MemAvailable` leaves out the cache of ZFS, which shrinks to its minimum when memory is needed. */
+function reclaimableZfsBytes(file: string): number {
+  const text = existsSync(file) ? (readPseudoFile(file) ?? '') : ''
+  const bytesOf = (name: string): number =>
+    Number(new RegExp(`^${name} +\\d+ +(\\d+)$`, 'm').exec(text)?.[1] ?? 0)
+  return Math.max(0, bytesOf('size') - bytesOf('c_min'))
 }

@@ -5,10 +5,18 @@
  */
 import { availableParallelism } from 'node:os'
 import { type Log, silentLog } from '../../../base/log.ts'
+import type { Glance } from '../core/strain.ts'
 import type { LoadReading } from '../core/types.ts'
 import { type TimerDelays, watchTimerDelays } from '../../../base/time/system-clock.ts'
-import { readCgroup, type CgroupReading } from './cgroup.ts'
-import { busyPercent, cpuPercentReader, readHostCpu, type CpuTicks } from './host-cpu.ts'
+import { readCgroup, type CgroupReading } from '../../../base/process/cgroup.ts'
+import { glanceReader } from './glances.ts'
+import {
+  allowedCpus,
+  busyPercent,
+  cpuPercentReader,
+  readHostCpu,
+  type CpuTicks,
+} from './host-cpu.ts'
 import { type HostMemory, hostMemoryReader } from './host-memory.ts'
 
 /**
@@ -21,6 +29,8 @@ const limitsMs = 10_000
 
 export interface LoadProbe {
   read(): Promise<LoadReading>
+  /** The CPU since the last call; null after a pause. */
+  glance?(): Glance | null
   close(): void
 }
 
@@ -49,9 +59,10 @@ interface Counters {
  * calls share one reading.
  */
 export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProbe {
+  let cpuNumbers: number[] = []
   const {
     log = silentLog,
-    hostCpu = () => readHostCpu(),
+    hostCpu = () => readHostCpu('/proc', (cpuNumbers = allowedCpus())),
     cgroup = () => readCgroup(),
     hostMemory = hostMemoryReader({ log }),
     processCpuUs = readProcessCpuUs,
@@ -125,6 +136,11 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
       (reading ??= read().finally(() => {
         reading = null
       })),
+    glance: glanceReader({
+      hostCpu: sources.hostCpu ?? (() => readHostCpu('/proc', cpuNumbers)),
+      quotas: () => limits.cpu,
+      nowMs,
+    }),
     close: () => delays.close(),
   }
 }

@@ -10,6 +10,9 @@
  * cannot run here at all, degraded peers are better than none, then ejected ones, then overloaded
  * ones.
  *
+ * A strain (mesh/load/core/strain.ts) moves reads as an overload does, but warns nobody. Reads stay
+ * in either if the node is too starved to forward them (starvation.ts).
+ *
  * A forecast may move reads before an overload begins (foresight.ts).
  *
  * A replica that has lost its primary answers only if no other copy still follows one.
@@ -38,6 +41,7 @@ import { deferExpecting, shareEarly } from './foresight.ts'
 import { forwardedRatio, isRelief } from './load-sharing.ts'
 import { findObstacle, prefersRemote, QUEUE, type Obstacle } from './local-obstacle.ts'
 import type { RoutingOptions } from './options.ts'
+import { whyStarvedStays } from './starvation.ts'
 import { lowest } from './strategies/choices.ts'
 import type { LoadShare, LocalView, PeerView, RefusalCode, RouteRequest } from './types.ts'
 
@@ -92,7 +96,7 @@ function decideHere(
   mustRun: boolean,
   because = '',
 ): Choice {
-  if (kind === 'preference' || kind === 'slow' || kind === 'orphaned')
+  if (kind === 'preference' || kind === 'slow' || kind === 'strain' || kind === 'orphaned')
     return here('local', reason + because)
   if (kind === 'draining' && mustRun) return here('local', reason + because)
   if (kind === 'overload' && mustRun) return here('local-overloaded', reason + because)
@@ -137,6 +141,10 @@ function decideAmongPeers(input: Situation, found: Obstacle): Choice {
       isKept,
     })
 
+  const starved = isShared && (kind === 'overload' || kind === 'strain') && measured?.starved
+  const whyStarved = starved && whyStarvedStays(starved, measured.statementsAt(local.peerId).count)
+  if (whyStarved) return stay(whyStarved)
+
   const first = sticky ?? healthyPeer(usable, request, warmAt)
   const mayDefer = first === undefined && request.access !== 'write'
   const deferred = mayDefer ? deferExpecting(usable, options, input.random) : ''
@@ -171,13 +179,13 @@ function decideAmongPeers(input: Situation, found: Obstacle): Choice {
 /** `isKept`: the read belongs to the share that stays, but would have to queue. */
 function localTerms(kind: Obstacle['kind'], isKept: boolean, input: Situation): Contest['local'] {
   if (kind === 'queue' || isKept) return 'equal'
-  const isLoaded = kind === 'overload' || (kind === 'slow' && hasQueue(input))
+  const isLoaded = kind === 'overload' || kind === 'strain' || (kind === 'slow' && hasQueue(input))
   return isLoaded && !prefersRemote(input.request) ? 'reserve' : 'out'
 }
 
 /** Whether a read that stays might leave the next time, without news of any peer's health. */
 function mayLeave(kind: Obstacle['kind'], usable: Tiers): boolean {
-  const needsHealthy = kind === 'slow' || kind === 'forecast'
+  const needsHealthy = kind === 'slow' || kind === 'strain' || kind === 'forecast'
   if (!needsHealthy && kind !== 'overload' && kind !== 'queue') return true
   return inOrder(usable, needsHealthy ? 'healthy' : 'any').some((tier) => tier.length > 0)
 }
@@ -210,7 +218,9 @@ function healthyPeer(
 /** Share of the reads that leaves for overload or slowness; null if neither is the reason. */
 function shareOf(local: LocalView, kind: Obstacle['kind'], options: RoutingOptions): number | null {
   const slowRatio = local.comparison?.forwardedRatio ?? 0
-  if (kind === 'overload') return Math.max(forwardedRatio(local.excessRatio, options), slowRatio)
+  const excess = kind === 'strain' ? (local.strain?.excessRatio ?? 0) : local.excessRatio
+  if (kind === 'overload' || kind === 'strain')
+    return Math.max(forwardedRatio(excess, options), slowRatio)
   return kind === 'slow' ? slowRatio : null
 }
 

@@ -8,6 +8,11 @@ import type { StayReason } from './stay-reasons.ts'
 import type { CopyView } from './types.ts'
 import { whyStays } from './why-stays.ts'
 
+/** A session leaves a peer that has this many times the statements that the planned one would. */
+const CROWDED_RATIO = 2
+/** The time of a read at a copy scatters by about this multiple of itself. */
+const SCATTER_RATIO = 1
+
 export interface HeldCopy {
   /** The copy that the session reads at. */
   readonly peerId: string
@@ -50,7 +55,7 @@ function compare(plan: Plan, input: PlanInput, { peerId, leavesFor }: HeldCopy):
   const [here, there] = [countAt(held, input), countAt(planned, input)]
   const isBetweenPeers = leavesFor === 'better' && planned !== input.local
   const moves =
-    (isBetweenPeers && here >= input.options.reliefRatio * (there + 1)) ||
+    (isBetweenPeers && here >= CROWDED_RATIO * (there + 1)) ||
     isWorthMoving(planned, held, input, leavesFor)
   return { outcome: moves ? 'move' : 'stay', stay, isForQueue: moves && here > 0 }
 }
@@ -66,7 +71,7 @@ function isPreferred(planned: CopyView, held: CopyView, input: PlanInput): boole
   // An overloaded local copy takes a session back at once only if nothing else is running.
   if (!('latencyMs' in planned))
     return (
-      !local.overloaded ||
+      (!local.overloaded && !local.strain) ||
       request.costMs === 0 ||
       countAt(held, input) + countAt(local, input) === 0
     )
@@ -86,7 +91,7 @@ function isWorthMoving(
   const [there, here] = [estimate(planned, input, measured), estimate(held, input, measured)]
   const tieMs = tieMsOf(there, input.options)
   const gainMs = here.totalMs - there.totalMs
-  const scatterMs = (input.options.reliefRatio - 1) * (there.queueMs + there.serviceMs)
+  const scatterMs = SCATTER_RATIO * (there.queueMs + there.serviceMs)
   // A short queue may be gone before the session arrives. A lasting one shows at the next review.
   if (leavesFor === 'queue')
     return gainMs > Math.max(tieMs, scatterMs) + measured.statementsAt(planned.peerId).connectMs

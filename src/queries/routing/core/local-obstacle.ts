@@ -9,12 +9,20 @@ export interface Obstacle {
   /**
    * `hard`: the query cannot run here. The others give way if no better node is available:
    * `draining` (the node stops, and refuses queries before they get here: this one was accepted
-   * earlier), `orphaned` (the local copy has lost its primary), `overload`, `slow` (other copies
-   * are much faster), `preference` (of the query or session), `forecast` (of an overload) and
-   * `queue` (the read would wait for a core).
+   * earlier), `orphaned` (the local copy has lost its primary), `overload`, `strain` (its first
+   * moments), `slow` (other copies are much faster), `preference` (of the query or session),
+   * `forecast` (of an overload) and `queue` (the read would wait for a core).
    */
   readonly kind:
-    'hard' | 'draining' | 'orphaned' | 'overload' | 'slow' | 'preference' | 'forecast' | 'queue'
+    | 'hard'
+    | 'draining'
+    | 'orphaned'
+    | 'overload'
+    | 'strain'
+    | 'slow'
+    | 'preference'
+    | 'forecast'
+    | 'queue'
   /** Error code if no peer can help either; null if that depends on the peers. */
   readonly code: RefusalCode | null
   readonly reason: string
@@ -69,6 +77,8 @@ export function findObstacle(request: RouteRequest, local: LocalView): Obstacle 
       reason: `Local ${local.overloadReason ?? 'node is above its thresholds'}`,
     }
   if (isWrite || forwarded) return null
+  if (local.strain && !isCheap)
+    return { kind: 'strain', code: null, reason: `Local ${local.strain.reason}` }
   if ((local.comparison?.forwardedRatio ?? 0) > 0)
     return { kind: 'slow', code: null, reason: describeSlowness(local) }
   if (stickTo !== null && stickTo !== local.peerId)

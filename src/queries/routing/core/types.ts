@@ -82,6 +82,10 @@ export interface LocalView {
   readonly isInDrill?: boolean
   /** The crossed threshold: "CPU 85% exceeds threshold 80%". */
   readonly overloadReason: string | null
+  /** Set while the CPU has been over its threshold for a moment, before that is an overload. */
+  readonly strain?: { readonly reason: string; readonly excessRatio: number } | null
+  /** The time that this node waits for a CPU each time that it wakes. */
+  readonly cpuWaitMs?: number
   readonly cpuPercent: number
   readonly memoryPercent: number
   readonly inFlight: number
@@ -166,6 +170,8 @@ export interface AnswerEstimate {
   readonly questionMs: number
   /** The wait until the replica has that position. */
   readonly lagMs: number
+  /** This node's waits for its own CPU: to forward the read, or for others because it stays. */
+  readonly cpuWaitMs: number
   /** The wait behind other statements of this node. */
   readonly queueMs: number
   /** The time of the read itself. */

@@ -13,7 +13,7 @@ export function whyStays(copy: CopyView, situation: Situation): StayReason | nul
   if (!isLocal && copy.role !== 'primary') return null
   if (namesPlace(request.hints)) return 'hint'
   const isSlow = (local.comparison?.forwardedRatio ?? 0) > 0
-  if (isLocal && !local.overloaded && !isSlow) return 'has-room'
+  if (isLocal && !local.overloaded && !local.strain && !isSlow) return 'has-room'
   if (isLocal && request.costMs === 0 && !isSlow) return 'cheap'
   const others = situation.peers().filter((peer) => peer !== copy)
   const lags = ({ peerId }: CopyView): boolean =>

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { removeLeftovers } from '../../../../src/base/files/leftovers.ts'
 import { silentLog } from '../../../../src/base/log.ts'
-import { fixtureFolder } from '../../mesh/load/host/fixture-folder.ts'
+import { fixtureFolder } from '../../../support/fixture-folder.ts'
 
 it('removes what a killed node has left, and nothing else', async () => {
   const draft = 'a.0123456789ab.tmp'

@@ -52,6 +52,7 @@ function open({ counts, a, b, hints = {}, recentMs = 30, strategy = 'nearest', .
   return {
     balance,
     place,
+    readTimes: deps.readTimes,
     clock: deps.clock as VirtualClock,
     leaves: (peerId: string, costMs = 10) =>
       sessions.leavesQueue({ database: 'db', hints, costMs }, peerId),
@@ -188,4 +189,45 @@ it('sessions with short reads leave a queue one at a time, and those with long o
   expect([leaves('a'), leaves('a'), leaves('a', 200)]).toEqual([true, false, true])
   clock.advance(50)
   expect([leaves('a'), leaves('a')]).toEqual([true, false])
+})
+
+describe('a host that is short of CPU', () => {
+  const strain = { reason: 'CPU 99% exceeds threshold 80% at the moment', excessRatio: 1 }
+  const replica = { role: 'replica', ready: true } as const
+
+  it('gives way before its overload is declared', () => {
+    expect(open({ counts: [0, 0], local: replica }).place()).toBe('local')
+    expect(open({ counts: [0, 0], local: { ...replica, strain } }).place()).toBe('a,b')
+  })
+
+  it('keeps fewer reads if the node has to wait for the CPU', () => {
+    const placed = [0, 5].map((cpuWaitMs) =>
+      open({ counts: [3, 3], local: { ...replica, ...hot, cpuWaitMs } }).place(),
+    )
+    expect(placed).toEqual(['local-overloaded', 'a,b'])
+  })
+
+  it.each([
+    { cpuWaitMs: 20, isInDrill: false, placed: 'local-overloaded' },
+    { cpuWaitMs: 20, isInDrill: true, placed: 'a,b' },
+    { cpuWaitMs: 0, isInDrill: false, placed: 'a,b' },
+  ])('keeps a read that forwarding has proved to delay: %o', ({ placed, ...host }) => {
+    const local = { ...replica, ...hot, excessRatio: 1, ...host }
+    const { place, readTimes } = open({ counts: [0, 0], local })
+    const answer = (peerId: string, durationMs: number, times: number) => {
+      for (let count = 0; count < times; count++)
+        readTimes.handleEnd({
+          database: 'db',
+          peerId,
+          sql: 'SELECT 1',
+          isRead: true,
+          durationMs,
+          running: 1,
+        })
+    }
+    answer('self', 10, 200)
+    answer('a', 90, 12)
+    answer('b', 90, 4)
+    expect(place().replace('b,a', 'a,b')).toBe(placed)
+  })
 })

@@ -1,7 +1,7 @@
 /**
  * Estimates when a copy would answer a read:
  *
- *     total = distance + question to the primary + wait for lag + queue + service
+ *     total = distance + question to the primary + wait for lag + wait for the own CPU + queue + service
  *
  * As in C3 (Suresh et al., NSDI 2015), the queue counts this node's unfinished statements, which
  * it knows at once. As in Prequal (Wydrowski et al., NSDI 2024), a copy is judged by its measured
@@ -41,8 +41,19 @@ export function estimate(copy: CopyView, situation: Situation, measured: Measure
   const lagMs = waits ? measured.lagWaitMsAt(copy.peerId) : 0
   const queueMs = measured.usualMs * queueAt(copy, pace, situation, measured)
   const serviceMs = measured.usualMs * pace.alone
-  const totalMs = distanceMs + questionMs + lagMs + queueMs + serviceMs
-  return { copy, distanceMs, questionMs, lagMs, queueMs, serviceMs, totalMs }
+  const cpuWaitMs = (situation.local.cpuWaitMs ?? 0) * wakesFor(copy, situation, measured)
+  const totalMs = distanceMs + questionMs + lagMs + cpuWaitMs + queueMs + serviceMs
+  return { copy, distanceMs, questionMs, lagMs, cpuWaitMs, queueMs, serviceMs, totalMs }
+}
+
+/**
+ * Counts the further times that this node has to get a CPU because of the read. One that leaves
+ * wakes it for a question. One that stays takes the CPU from the node, which each read elsewhere
+ * needs for its request and its answer.
+ */
+function wakesFor(copy: CopyView, { local, peers }: Situation, measured: Measured): number {
+  if (copy !== local) return copy.role === 'primary' ? 0 : 1
+  return peers().reduce((sum, { peerId }) => sum + 2 * measured.statementsAt(peerId).count, 0)
 }
 
 function distanceMsTo(copy: CopyView, { peers, options }: Situation, measured: Measured): number {

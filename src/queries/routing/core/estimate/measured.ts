@@ -1,4 +1,5 @@
 /** The figures from which estimates are made (estimate.ts). */
+import type { StarvedTimes } from '../starvation.ts'
 import type { PeerView } from '../types.ts'
 import type { Pace } from './pace-fit.ts'
 
@@ -29,4 +30,6 @@ export interface Measured {
   readonly lagWaitMsAt: (peerId: string) => number
   /** The number of local cores if statements occupy them all; otherwise null. */
   readonly fullCores: number | null
+  /** Set while the node is starved, and forwarding is slow for that. */
+  readonly starved?: StarvedTimes | null
 }

@@ -15,6 +15,9 @@ import { SHORT_READ_MS } from './paces.ts'
 /** From this CPU use on, a statement waits for a core about as long as it runs. */
 export const BUSY_CPU_PERCENT = 50
 
+/** The times of short reads scatter so much that only this multiple shows a slower server. */
+const SLOWER_SERVER_RATIO = 2
+
 export interface Field {
   /** The copies that health prefers; never empty. */
   readonly preferred: readonly CopyView[]
@@ -99,8 +102,7 @@ function relieves(replica: Estimated, primary: Estimated, situation: Situation):
   let laterMs = replica.totalMs - primary.totalMs
   // `prefer-remote` is the way to ask for a replica whatever it has to wait for.
   if (request.hints.preferRemote) laterMs -= replica.questionMs + replica.lagMs
-  // The times of short reads scatter so much that only a multiple shows a slower server.
-  if (request.costMs === 0 && replica.serviceMs < options.reliefRatio * primary.serviceMs)
+  if (request.costMs === 0 && replica.serviceMs < SLOWER_SERVER_RATIO * primary.serviceMs)
     laterMs -= Math.max(0, replica.serviceMs - primary.serviceMs)
   const tieMs = tieMsOf(primary, options)
   if (replica.distanceMs - primary.distanceMs > tieMs) return false

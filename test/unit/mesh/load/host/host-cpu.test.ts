@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { busyPercent, readHostCpu } from '../../../../../src/mesh/load/host/host-cpu.ts'
-import { fixtureFolder } from './fixture-folder.ts'
+import { fixtureFolder } from '../../../../support/fixture-folder.ts'
 
 const stat = [
   'cpu  1000 0 0 0 0 0 0 0 0 0',

@@ -3,7 +3,7 @@ import { totalmem } from 'node:os'
 import { setImmediate } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { hostMemoryReader } from '../../../../../src/mesh/load/host/host-memory.ts'
-import { fixtureFolder } from './fixture-folder.ts'
+import { fixtureFolder } from '../../../../support/fixture-folder.ts'
 
 const lines = [
   'MemTotal:       16384 kB',
@@ -60,3 +60,21 @@ it('runs vm_stat every 10 s on macOS, and does not count file cache', async () =
   expect(run).toHaveBeenCalledTimes(3)
   expect((await readMac()).availableBytes).toBe(totalmem() - 1_130 * 16_384)
 })
+
+it.runIf(process.platform === 'linux')(
+  'counts the cache of ZFS as available, down to its minimum',
+  async () => {
+    const readFile = vi.spyOn(fs, 'readFile').mockImplementation((_, done) => {
+      Reflect.apply(done, null, [null, lines.join('\n')])
+    })
+    onTestFinished(() => readFile.mockRestore())
+    const procRoot = fixtureFolder({
+      meminfo: lines.join('\n'),
+      'spl/kstat/zfs/arcstats':
+        'name type data\nl2_size  4  9999999\nc_min  4  1000\nsize  4  6000\n',
+    })
+    expect(await hostMemoryReader({ procRoot })()).toMatchObject({
+      availableBytes: 4_096 * 1_024 + 5_000,
+    })
+  },
+)

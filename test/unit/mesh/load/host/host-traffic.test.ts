@@ -1,6 +1,6 @@
 import { expect, describe, it } from 'vitest'
 import { INTERFACES_MAX, readHostTraffic } from '../../../../../src/mesh/load/host/host-traffic.ts'
-import { fixtureFolder } from './fixture-folder.ts'
+import { fixtureFolder } from '../../../../support/fixture-folder.ts'
 
 const diskstats = [
   ' 253       0 vda 100 1 2000 10 50 2 4000 20 0 30 30 0 0 0 0',

@@ -4,7 +4,7 @@ import {
   type SystemLoadSources,
   type LoadProbe,
 } from '../../../../../src/mesh/load/host/system-load-probe.ts'
-import type { CgroupReading } from '../../../../../src/mesh/load/host/cgroup.ts'
+import type { CgroupReading } from '../../../../../src/base/process/cgroup.ts'
 
 const GiB = 2 ** 30
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { readCgroup, type CgroupReading } from '../../../../../src/mesh/load/host/cgroup.ts'
-import { fixtureFolder } from './fixture-folder.ts'
+import { readCgroup, readUsedUs, type CgroupReading } from '../../../../src/base/process/cgroup.ts'
+import { fixtureFolder } from '../../../support/fixture-folder.ts'
 
 /** Reads a made-up system; paths in the result are relative to the cgroup mount. */
 function read(membership: string, files: Readonly<Record<string, string>>): CgroupReading {
@@ -17,7 +17,11 @@ function read(membership: string, files: Readonly<Record<string, string>>): Cgro
     ...entry,
     path: entry.path.slice(join(root, 'cgroup').length) || '/',
   })
-  return { cpu: cpu.map(relative), memory: memory.map(relative) }
+  const quotas = cpu.map(({ usageFile = '', ...quota }) => {
+    expect(readUsedUs(usageFile)).toBe(quota.usedUs)
+    return relative(quota)
+  })
+  return { cpu: quotas, memory: memory.map(relative) }
 }
 
 const v2 = { 'cgroup.controllers': 'cpu memory\n' }

@@ -4,8 +4,9 @@
  * with the usage of that level: other processes in the same pod use the same quota. (Linux,
  * Documentation/admin-guide/cgroup-v2.rst and cgroup-v1/.)
  */
+import { existsSync } from 'node:fs'
 import { join, posix } from 'node:path'
-import { fieldOf, readNumberFile, readPseudoFile } from '../../../base/process/pseudo-file.ts'
+import { fieldOf, readNumberFile, readPseudoFile } from './pseudo-file.ts'
 
 export interface CpuQuota {
   /** Identifies the level. */
@@ -14,6 +15,8 @@ export interface CpuQuota {
   readonly cores: number
   /** CPU time that the group has used, in core-microseconds. */
   readonly usedUs: number
+  /** The file that has this time. */
+  readonly usageFile?: string
 }
 
 export interface MemoryLimit {
@@ -96,8 +99,19 @@ function cpuQuota2(folder: string): CpuQuota[] {
   const [quota, period] = readPseudoFile(join(folder, 'cpu.max'))?.trim().split(' ') ?? []
   const cores = Number(quota) / Number(period)
   if (!Number.isFinite(cores) || cores <= 0) return []
-  const usedUs = fieldOf(readPseudoFile(join(folder, 'cpu.stat')) ?? '', 'usage_usec')
-  return usedUs === null ? [] : [{ path: folder, cores, usedUs }]
+  return quotaOf(folder, cores, join(folder, 'cpu.stat'))
+}
+
+function quotaOf(path: string, cores: number, usageFile: string): CpuQuota[] {
+  const usedUs = readUsedUs(usageFile)
+  return usedUs === null ? [] : [{ path, cores, usedUs, usageFile }]
+}
+
+/** Reads the `usageFile` of a quota again. */
+export function readUsedUs(file: string): number | null {
+  if (file.endsWith('cpu.stat')) return fieldOf(readPseudoFile(file) ?? '', 'usage_usec')
+  const usedNs = readNumberFile(file)
+  return usedNs === null ? null : usedNs / 1000
 }
 
 function memoryLimit2(folder: string): MemoryLimit[] {
@@ -120,10 +134,9 @@ function cpuQuota1(folder: string, cgroupRoot: string): CpuQuota[] {
   if (quotaUs === null || periodUs === null || quotaUs === 0 || periodUs === 0) return []
   // The accounting controller may be mounted with the cpu controller or beside it.
   const besideFolder = join(cgroupRoot, 'cpuacct', folder.slice(join(cgroupRoot, 'cpu').length))
-  const usedNs =
-    readNumberFile(join(folder, 'cpuacct.usage')) ??
-    readNumberFile(join(besideFolder, 'cpuacct.usage'))
-  return usedNs === null ? [] : [{ path: folder, cores: quotaUs / periodUs, usedUs: usedNs / 1000 }]
+  const own = join(folder, 'cpuacct.usage')
+  const file = existsSync(own) ? own : join(besideFolder, 'cpuacct.usage')
+  return quotaOf(folder, quotaUs / periodUs, file)
 }
 
 function memoryLimit1(folder: string): MemoryLimit[] {

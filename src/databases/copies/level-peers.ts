@@ -1,0 +1,69 @@
+/**
+ * A read that leaves a replica's node must see all that the local copy has. On an overloaded host,
+ * the local server is the slowest one to ask about that. But no replica has more than its primary
+ * has written, so a peer that is level with a near primary needs no such question.
+ */
+import { RecentMap } from '../../base/core/recent-map.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import { SharedQuestion } from '../../base/time/shared-question.ts'
+import { isAtOrBefore, laterPosition } from '../../query-protocol/core/position.ts'
+
+/** After this time, or if the peer lags, the local server is asked as usual. */
+const ANSWER_MS = 50
+const TRY_AGAIN_MS = 500
+const PEERS_MAX = 1_024
+
+export interface LevelPeersDeps {
+  /** Asks how far the primary has written its log. Never rejects. */
+  readonly askWritten: () => Promise<string | null>
+  /** Asks how far a peer's copy has replayed it. Never rejects. */
+  readonly askShown: (peerId: string) => Promise<string | null>
+  readonly clock: Clock
+}
+
+interface Peer {
+  readonly question: SharedQuestion<string>
+  shown: string
+  skipsUntilMs: number
+}
+
+export class LevelPeers {
+  readonly #deps: LevelPeersDeps
+  readonly #ofPrimary: SharedQuestion<string>
+  readonly #peers = new RecentMap<string, Peer>(PEERS_MAX)
+
+  constructor(deps: LevelPeersDeps) {
+    this.#deps = deps
+    this.#ofPrimary = this.#shared(deps.askWritten)
+  }
+
+  /** Returns the primary's present position if the peer has it already; otherwise null. */
+  async positionAt(peerId: string): Promise<string | null> {
+    const [{ clock }, peer] = [this.#deps, this.#of(peerId)]
+    if (clock.nowMs() < peer.skipsUntilMs) return null
+    const written = await this.#ofPrimary.ask()
+    if (written !== null && !isAtOrBefore(written, peer.shown))
+      peer.shown = laterPosition(peer.shown, (await peer.question.ask()) ?? '')
+    if (written !== null && isAtOrBefore(written, peer.shown)) return written
+    peer.skipsUntilMs = clock.nowMs() + TRY_AGAIN_MS
+    return null
+  }
+
+  /** Call it when a copy may have restarted. Answers that are under way then count for no other read. */
+  forget(): void {
+    this.#peers.clear()
+  }
+
+  #of(peerId: string): Peer {
+    let peer = this.#peers.get(peerId)
+    if (peer === undefined) {
+      const question = this.#shared(() => this.#deps.askShown(peerId))
+      this.#peers.set(peerId, (peer = { question, shown: '', skipsUntilMs: -Infinity }))
+    }
+    return peer
+  }
+
+  #shared(ask: () => Promise<string | null>): SharedQuestion<string> {
+    return new SharedQuestion({ ask, timeoutMs: ANSWER_MS, clock: this.#deps.clock })
+  }
+}

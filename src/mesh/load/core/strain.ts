@@ -1,0 +1,38 @@
+/**
+ * The CPU of the last moments. An overload is declared after two seconds, and then lasts. Reads
+ * should not wait that long: they leave while the CPU has been over its threshold in each of the
+ * last few glances, and return with the first that is not. A peak of half a second fills too few.
+ * A strain is neither reported to peers nor logged.
+ */
+
+/** Four glances take 0.7 s. */
+export const GLANCE_MS = 175
+const GLANCES = 4
+/** The node's wait for the CPU is the mean of about this many glances. */
+const WAIT_GLANCES = 4
+
+/** What has happened since the last glance. */
+export interface Glance {
+  readonly cpuPercent: number
+  /** The mean time that this thread has waited for a CPU after it woke; null if unknown. */
+  readonly waitMs: number | null
+}
+
+export class Strain {
+  readonly #percents: number[] = []
+  /** The CPU has been at least this high for 0.7 s. */
+  cpuPercent = 0
+  /** The time that this node waits for a CPU each time that it wakes. */
+  waitMs = 0
+
+  handleGlance({ cpuPercent, waitMs }: Glance): void {
+    if (this.#percents.push(Math.min(100, cpuPercent)) > GLANCES) this.#percents.shift()
+    this.cpuPercent = this.#percents.length < GLANCES ? 0 : Math.min(...this.#percents)
+    if (waitMs !== null) this.waitMs += (waitMs - this.waitMs) / WAIT_GLANCES
+  }
+
+  /** The glances have ended. */
+  clear(): void {
+    this.#percents.length = this.cpuPercent = this.waitMs = 0
+  }
+}
