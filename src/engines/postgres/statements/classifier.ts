@@ -12,6 +12,7 @@ import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
 import { CodeCatalog, type CodeEpoch, type CodeQuery, dependsOnCode } from './code-catalog.ts'
 import { Effect, stateShownBy } from './code-map.ts'
 import { namesIn } from './code-text.ts'
+import { monitorsServer } from './server-objects.ts'
 import type { SharedParser } from './shared-parsers.ts'
 import type { StatementFacts } from './statement-facts.ts'
 import { type StatementKind, WRITE } from './statement-kinds.ts'
@@ -127,7 +128,8 @@ export class StatementClassifier {
     // A replica would grant a lock without asking the primary.
     const access =
       mayRead && (effects & (Effect.leavesState | Effect.locks)) === 0 ? 'read' : 'write'
-    const asksPrimary = facts.asksXidAge === true || (effects & Effect.asksPrimary) !== 0
+    const asksAge = facts.asksXidAge === true && !monitorsServer(facts.tables, facts.functions)
+    const asksPrimary = asksAge || (effects & Effect.asksPrimary) !== 0
     return asksPrimary ? { access, facts, asksPrimary } : { access, facts }
   }
 

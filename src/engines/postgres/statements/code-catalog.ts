@@ -2,6 +2,7 @@
 import { background } from '../../../base/background.ts'
 import { mayAct } from '../read-only/harmless-code.ts'
 import { CodeMap, Effect } from './code-map.ts'
+import { isPrimaryFunction, monitorsServer } from './server-objects.ts'
 import type { StatementFacts } from './statement-facts.ts'
 import type { StatementKind } from './statement-kinds.ts'
 import { KNOWN_READS } from './statement-policy.ts'
@@ -207,7 +208,10 @@ export function dependsOnCode({ harmless, functions, tables }: StatementKind): b
 }
 
 function namesOf({ functions, tables }: Used): string[] {
-  return [...tables.map(nameOf), ...functions.map((name) => `${nameOf(name)}(`)]
+  const called = monitorsServer(tables, functions)
+    ? functions.filter((name) => !isPrimaryFunction(name))
+    : functions
+  return [...tables.map(nameOf), ...called.map((name) => `${nameOf(name)}(`)]
 }
 
 function nameOf(qualified: string): string {

@@ -17,6 +17,8 @@ function builtIn(names: string, schemas = 'pg_catalog'): RegExp {
 const PRIMARY_FUNCTION = builtIn(`
   pg_current_snapshot pg_current_xact_id pg_current_xact_id_if_assigned pg_xact_status mxid_age
   txid_current_snapshot txid_current txid_current_if_assigned txid_status pg_current_wal_lsn`)
+const AGE = builtIn('mxid_age')
+const CATALOG = builtIn('pg_*', 'pg_catalog|public')
 /** Views that a replica shows otherwise, without an error. */
 const PRIMARY_VIEW = builtIn('pg_prepared_xacts pg_sequences')
 
@@ -51,13 +53,29 @@ const XID_AGE = new RegExp(
 export function serverFor(
   tables: readonly string[],
   functions: readonly string[],
+  asksXidAge = false,
 ): 'any' | 'own' | 'primary' {
-  if (tables.some((name) => PRIMARY_VIEW.test(name)) || functions.some(isPrimaryFunction))
-    return 'primary'
+  if (tables.some((name) => PRIMARY_VIEW.test(name))) return 'primary'
+  if (asksXidAge || functions.some(isPrimaryFunction))
+    return monitorsServer(tables, functions) ? 'own' : 'primary'
   const isAboutServer =
     tables.some((name) => STATE_VIEW.test(name) || FILE_VIEW.test(name)) ||
     functions.some((name) => STATE_FUNCTION.test(name) || FILE_FUNCTION.test(name))
   return isAboutServer ? 'own' : 'any'
+}
+
+/**
+ * Whether a statement's questions about transactions belong to a check of one server: it reads only
+ * the catalog, and asks for that server's state too, or only for ages. Such a check often calls the
+ * primary's functions only `CASE WHEN NOT pg_is_in_recovery()`.
+ */
+export function monitorsServer(tables: readonly string[], functions: readonly string[]): boolean {
+  const asksState =
+    tables.some((name) => STATE_VIEW.test(name)) ||
+    functions.some((name) => STATE_FUNCTION.test(name))
+  const asksOnlyAges =
+    tables.length > 0 && functions.every((name) => !isPrimaryFunction(name) || AGE.test(name))
+  return (asksState || asksOnlyAges) && tables.every((name) => CATALOG.test(name))
 }
 
 export function isPrimaryFunction(name: string): boolean {

@@ -176,7 +176,7 @@ function kindOfQuery(node: unknown, facts: StatementFacts): StatementKind {
   const asksSetting =
     functions.some((name) => name.endsWith('current_setting')) &&
     (tables.every((name) => CATALOG_TABLE.test(name)) || ROLE_SETTING.test(JSON.stringify(node)))
-  const named = facts.asksXidAge === true ? 'primary' : serverFor(tables, functions)
+  const named = serverFor(tables, functions, facts.asksXidAge)
   const server = named === 'any' && asksSetting ? 'own' : named
   const isDataless =
     server === 'own' &&

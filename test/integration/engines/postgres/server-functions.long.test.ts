@@ -62,8 +62,7 @@ const AT_PRIMARY = [
   ', postgres.pg_catalog.pg_current_xact_id_if_assigned()::text',
   ', txid_status(3)',
   ', pg_current_wal_lsn()::text',
-  ', mxid_age(relminmxid) FROM pg_class',
-  ', age(c.relfrozenxid) FROM pg_class c',
+  ', mxid_age(n.xmax), age(n.xmin) FROM notes n',
   ", age('3'::xid)",
   ', horizon()::text',
   ', oldest()',
@@ -178,6 +177,17 @@ describe.skipIf(postgresBin === null)('the functions of PostgreSQL', () => {
       await until('a read at the replica', async () => (await ask(PORT)) === replica.port)
       expect(await ask(`${PORT}, pg_current_snapshot()::text`)).toBe(primary.port)
     }
+  })
+
+  it.each([
+    ', CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END',
+    ', max(age(backend_xmin)) FROM pg_stat_activity',
+    ', mxid_age(relminmxid), age(relfrozenxid) FROM pg_class',
+  ])("describe the node's own server in a check of it: %s", async (rest) => {
+    const ports = []
+    for (const name of ['first', 'second']) ports.push(await (await connectTo(name))(PORT + rest))
+    expect(ports).toEqual([primary.port, replica.port])
+    expect(await libraryOf('second')(PORT + rest)).toBe(replica.port)
   })
 
   it('move a read-only transaction to the primary', async () => {
