@@ -74,6 +74,8 @@ export class SessionConsistency {
   #permit: Permit | null = null
   /** Whether the current transaction has sent the primary more than a replica could run. */
   #hasWritten = false
+  /** Whether one of its reads there has code behind it that may write. */
+  #mayHideWrite = false
   #batches = 0
   /** Whether the server has been sent statements that may commit something. */
   #isWriting = false
@@ -84,6 +86,8 @@ export class SessionConsistency {
   #lacksSeen = false
   /** The same for the primary, which stays so only for the request that has found it out. */
   #isHidden = false
+  /** Whether that was so at the last return to the primary, which has had the warning. */
+  #wasHidden = false
   #isWarned = false
 
   constructor(deps: SessionConsistencyDeps) {
@@ -225,7 +229,12 @@ export class SessionConsistency {
     const { owner, ofPrimary } = this.#place
     if (ofPrimary === null || !this.#record.hasReadAtReplica) return null
     const doubt = owner.reads.primaryLacksSeen(this.#record)
-    return doubt?.then((lacks) => (this.#isHidden = lacks)) ?? null
+    if (doubt === null) this.#wasHidden = false
+    const note = (lacks: boolean): void => {
+      this.#isHidden = lacks && !this.#wasHidden
+      this.#wasHidden = lacks
+    }
+    return doubt?.then(note) ?? null
   }
 
   get hasComeBack(): boolean {
@@ -272,11 +281,16 @@ export class SessionConsistency {
     if (isInDoubt && !this.#isWarned) notify(OLDER_ROWS_REPORT)
     this.#isWarned = isInDoubt
     this.#isHidden = false
+    this.#mayHideWrite ||= isPrimary && request.kinds?.some(mayHideWrite) === true
     if (this.#record.pending !== null) return
     // A pinned session writes on whatever connection it has.
     const takesWrites =
       isPrimary &&
-      (access === 'write' || this.#mayWrite || this.#readsLatest || request.kinds?.some(writes))
+      (access === 'write' ||
+        this.#mayWrite ||
+        this.#readsLatest ||
+        this.#mayHideWrite ||
+        request.kinds?.some(writes))
     if (takesWrites !== true || request.texts.run?.every(onlySetsUp) === true) return
     this.#noteWrite()
   }
@@ -334,7 +348,8 @@ export class SessionConsistency {
     if (!this.#isWriting) {
       if (recordsReads) owner.reads.handleRead(this.#record, this.#server.peerId)
     } else if (this.#commit === 'none') owner.handleSeenAt(owner.primary?.peerId ?? '')
-    else if (this.#readsLatest && !isWrite) owner.reads.positions.handleSeen(true)
+    else if (this.#readsLatest && !isWrite && !this.#mayHideWrite)
+      owner.reads.positions.handleSeen(true)
     else {
       if (this.#commit === null) owner.handleWritten()
       else owner.reads.positions.handleWrittenAt(this.#commit)
@@ -345,12 +360,17 @@ export class SessionConsistency {
 
   /** The server has answered everything, and no transaction is open. */
   handleIdle(): void {
-    this.#isWriting = this.#hasWritten = false
+    this.#isWriting = this.#hasWritten = this.#mayHideWrite = false
   }
 }
 
 function writes({ effect, server }: StatementKind): boolean {
   return effect === 'write' || server === 'primary'
+}
+
+/** A view or a stable function can call a volatile one, which ties a transaction to its server. */
+function mayHideWrite({ effect, tie }: StatementKind): boolean {
+  return effect === 'read' && tie === 'state'
 }
 
 /** Whether the text has only statements such as SET, SHOW and BEGIN. */

@@ -109,6 +109,17 @@ describe.skipIf(postgresBin === null)('PostgreSQL sessions', () => {
     expect(await writer(COUNT)).toBe(2)
   })
 
+  it('get a position for a write behind a view', async () => {
+    const { primary, port } = await startMesh()
+    await primary.sql(`CREATE FUNCTION place() RETURNS int LANGUAGE sql
+      AS 'INSERT INTO orders VALUES (1) RETURNING id'; CREATE VIEW placed AS SELECT place()`)
+    for (const options of ['', '-c reedbase.route=prefer-remote']) {
+      const writer = await open(port, 'shop', options)
+      await until('the view', () => writer('TABLE placed').catch(() => null))
+      expect(await writer('SHOW reedbase.position')).not.toBe('')
+    }
+  })
+
   it('are warned at a primary that hides a commit which they have seen', async () => {
     const { primary, replica, port, waitFor } = await startMesh('near')
     const reader = await open(port)
@@ -123,6 +134,8 @@ describe.skipIf(postgresBin === null)('PostgreSQL sessions', () => {
       await reader('COMMIT')
       return reader.notices.length > 0
     })
+    await atBoth()
+    await reader('COMMIT')
     expect(reader.notices).toEqual([expect.stringContaining('earlier reads have seen')])
     await waitFor('')
     await write
