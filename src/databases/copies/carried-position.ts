@@ -56,7 +56,8 @@ export async function checkCarried(
       )
     case 'unknown':
       throw new MeshError('ERR_TOO_STALE', `no copy of ${name} is known to have ${text} yet`, {
-        nextStep: 'Try again when the primary answers. The write may well be there, so do not repeat it.',
+        nextStep:
+          'Try again when the primary answers. The write may well be there, so do not repeat it.',
         details: { started: 'no' },
       })
   }
