@@ -17,9 +17,9 @@ export function undoAll(): Promise<void> {
   }))
 }
 
-export function createHosts(count: number, cores?: number): Host[] {
+export function createHosts(count: number, cores?: number, periodUs?: number): Host[] {
   return Array.from({ length: count }, () => {
-    const host = new Host(`host${++lastHost}`, cores)
+    const host = new Host(`host${++lastHost}`, cores, periodUs)
     defer(() => host.remove())
     return host
   })

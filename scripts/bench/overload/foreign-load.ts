@@ -5,8 +5,12 @@ import type { Host } from './host.ts'
 
 const PROCESSES = 4
 
-export async function withForeignLoad<T>(host: Host, work: () => Promise<T>): Promise<T> {
-  const loops = Array.from({ length: PROCESSES }, () => spawn('sh', ['-c', 'while :; do :; done']))
+export async function withForeignLoad<T>(
+  host: Host,
+  work: () => Promise<T>,
+  processes = PROCESSES,
+): Promise<T> {
+  const loops = Array.from({ length: processes }, () => spawn('sh', ['-c', 'while :; do :; done']))
   const ended = loops.map((loop) => once(loop, 'exit'))
   try {
     for (const { pid } of loops) host.add(pid as number)

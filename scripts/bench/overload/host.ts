@@ -20,10 +20,12 @@ export class Host {
   readonly #quotaFolder: string
   readonly #usageFolder: string
   readonly #cores: number
+  readonly #periodUs: number
 
   /** @throws Error if this user or system cannot limit the CPU of a group */
-  constructor(name: string, cores = CORES) {
+  constructor(name: string, cores = CORES, periodUs = PERIOD_US) {
     this.#cores = cores
+    this.#periodUs = periodUs
     this.#quotaFolder = join(ROOT, isVersion2 ? '' : 'cpu', ownPrefix + name)
     this.#usageFolder = join(ROOT, isVersion2 ? '' : 'cpuacct', ownPrefix + name)
     try {
@@ -37,10 +39,10 @@ export class Host {
 
   /** Sets the quota, by default to the host's own. */
   limit(cores = this.#cores): void {
-    const quotaUs = Math.round(cores * PERIOD_US)
+    const quotaUs = Math.round(cores * this.#periodUs)
     const limits = isVersion2
-      ? { 'cpu.max': `${quotaUs} ${PERIOD_US}` }
-      : { 'cpu.cfs_period_us': `${PERIOD_US}`, 'cpu.cfs_quota_us': `${quotaUs}` }
+      ? { 'cpu.max': `${quotaUs} ${this.#periodUs}` }
+      : { 'cpu.cfs_period_us': `${this.#periodUs}`, 'cpu.cfs_quota_us': `${quotaUs}` }
     for (const [file, text] of Object.entries(limits))
       writeFileSync(join(this.#quotaFolder, file), text, { flag: 'r+' })
   }
@@ -90,6 +92,16 @@ export class Host {
 
   #removeFolders(): void {
     for (const folder of this.#folders) if (existsSync(folder)) rmdirSync(folder)
+  }
+}
+
+/** Says why this user or system cannot make a host; null if it can. */
+export async function findHostLack(): Promise<string | null> {
+  try {
+    await new Host('probe').remove()
+    return null
+  } catch (error) {
+    return `limiting the CPU needs root and control groups: ${(error as Error).message}`
   }
 }
 

@@ -8,7 +8,7 @@ import { otherBuild } from '../other-build.ts'
 import { report } from '../verdict.ts'
 import { undoAll } from './cleanup.ts'
 import { drawPeaks, FULL_LOOP, measurePeaks, type Peak } from './closed-loop.ts'
-import { Host } from './host.ts'
+import { findHostLack } from './host.ts'
 import { pgpoolBin } from './pgpool.ts'
 import type { SystemName } from './systems.ts'
 import { judgePeaks, PEERS } from './targets.ts'
@@ -78,12 +78,7 @@ async function findLack(): Promise<string | null> {
     (setups.includes('pgbouncer') && pgbouncerBin === null) ||
     (setups.includes('pgpool') && pgpoolBin === null)
   if (isMissing) return 'a program is missing (apt-get install postgresql pgbouncer pgpool2)'
-  try {
-    await new Host('probe').remove()
-    return null
-  } catch (error) {
-    return `limiting the CPU needs root and control groups: ${(error as Error).message}`
-  }
+  return await findHostLack()
 }
 
 /** Measures setups that run side by side, and removes them. */

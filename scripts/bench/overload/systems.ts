@@ -133,11 +133,7 @@ async function startDuckdb(
   const mesh = await TestMesh.create()
   defer(() => mesh.stop())
   const path = join(mesh.folder, `${DATABASE}.duckdb`)
-  const instance = await DuckDBInstance.create(path)
-  const connection = await instance.connect()
-  await connection.run(`${schema(DUCKDB_ORDERS)}; CHECKPOINT`)
-  connection.closeSync()
-  instance.closeSync()
+  await createDuckdbFile(path, schema(DUCKDB_ORDERS))
   const copies = hosts.map((_, at) =>
     at === 0
       ? ['--db', `${DATABASE}=${path},role=primary,${THREADS}`]
@@ -146,15 +142,25 @@ async function startDuckdb(
   return (await startNodes(mesh, hosts, copies, checkout))[0] as number
 }
 
+export async function createDuckdbFile(path: string, sql: string): Promise<void> {
+  const instance = await DuckDBInstance.create(path)
+  const connection = await instance.connect()
+  await connection.run(`${sql}; CHECKPOINT`)
+  connection.closeSync()
+  instance.closeSync()
+}
+
 /**
  * Starts a node for each list of arguments, inside the host of the same index if there is one.
  * Returns their ports for PostgreSQL clients, once every node knows all copies to be ready.
+ * With `startsInside`, a node finds its host's limit at its start, and sizes its engines by it.
  */
 export async function startNodes(
   mesh: TestMesh,
   hosts: readonly Host[],
   copies: ReadonlyArray<readonly string[]>,
   checkout: string,
+  { startsInside = false } = {},
 ): Promise<number[]> {
   const ports: number[] = []
   const seeds: string[] = []
@@ -162,6 +168,7 @@ export async function startNodes(
     const port = await freePort()
     const args = ['--postgres-listen', `127.0.0.1:${port}`, '--http-listen', 'auto']
     const node = await mesh.start(`node${at + 1}`, { databaseArgs, args, seeds, checkout })
+    if (startsInside) hosts[at]?.add(node.child.pid as number)
     const { tcpMultiaddrs, pid } = await node.ready()
     // Within the limit, its start alone would count as an overload for ten seconds.
     hosts[at]?.add(pid)
