@@ -5,7 +5,7 @@ import { type CombinationName, COMBINATIONS, describeCombination } from './combi
 import { type EventName, EVENTS, type Stage } from './events.ts'
 import { errorsOf, figuresOf, nameOf, type Row } from './figures.ts'
 import { interrupt, pause } from './interrupt.ts'
-import { type Engine, isCalm, resize, type Site, startSite } from './site.ts'
+import { type Engine, findOverloaded, resize, type Site, startSite } from './site.ts'
 import { drawSeconds } from './tables.ts'
 import {
   type Clients,
@@ -20,7 +20,8 @@ import {
 /** Each connection of a client runs this many reads before any is timed. */
 const WARM_UP = { mesh: 12, balanced: 9, idle: 1, twin: 4 } as const
 const CAPACITY_MS = 2_000
-const CALM_MS_MAX = 30_000
+/** After the warm-up, a node can stay overloaded for half a minute. */
+const CALM_MS_MAX = 60_000
 const POLL_MS = 500
 
 export interface Plan {
@@ -104,9 +105,9 @@ async function measureCapacity(read: Read, draw: Stage['drawRange']): Promise<nu
 
 async function waitUntilCalm(site: Site): Promise<void> {
   const endMs = performance.now() + CALM_MS_MAX
-  while (!(await isCalm(site))) {
+  for (let name = await findOverloaded(site); name; name = await findOverloaded(site)) {
     if (performance.now() > endMs)
-      return tell('warning: a node stays overloaded without load, so the next event says little')
+      return tell(`warning: ${name} stays overloaded without load, so the next event says little`)
     await pause(POLL_MS)
   }
 }

@@ -15,7 +15,7 @@ import { giveUpPriority, mayRaisePriority } from './priority.ts'
 import { ENGINES } from './site.ts'
 import { drawRows } from './tables.ts'
 import { judgeRow } from './targets.ts'
-import { WAYS } from './ways.ts'
+import { DUCKDB_ROWS_RATIO, WAYS } from './ways.ts'
 
 /** The first second of an event does not count. */
 const SECONDS_MIN = 2
@@ -24,7 +24,7 @@ const combinations = Object.keys(COMBINATIONS) as CombinationName[]
 const usage = `npm run bench -- spike [flags]
 
 Times reads through the node of an overloaded host, beside an idle copy and beside not forwarding.
-A round takes about 50 s for each engine, way and combination.
+One engine, way, event and round take about a minute. The defaults take about a quarter of an hour.
 Needs root, control groups, PostgreSQL and a quiet machine.
 
   --engines NAMES       some of ${ENGINES.join()}
@@ -36,10 +36,12 @@ Needs root, control groups, PostgreSQL and a quiet machine.
   --no-priority         the nodes may not raise their priority; no target beside the idle copy
   --build BUILD         run a built checkout or a release, such as ${FLAGS.against.default}, instead of this one
   --check               exit with 1 on a missed target or a failed read
-  --json                print the figures of each round, their medians and the verdicts as JSON
+  --json                print the figures of each round, their medians and the verdicts as JSON; never is null
   --detail              print each second of each event, to stderr
 
-${combinations.map((name) => `  ${name.padEnd(9)}${describeCombination(COMBINATIONS[name])}`).join('\n')}`
+${combinations.map((name) => `  ${name.padEnd(9)}${describeCombination(COMBINATIONS[name])}`).join('\n')}
+
+On DuckDB a read sums ${DUCKDB_ROWS_RATIO} times the rows. Tune a node on usual only, so that the others test it.`
 const { values: flags } = readFlags(usage, {
   options: {
     engines: { type: 'string', default: ENGINES.join() },

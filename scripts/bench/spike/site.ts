@@ -68,11 +68,9 @@ export function resize({ primary, entry, idle, twin }: Site, cores: number): voi
   for (const { host } of [primary, entry, idle, twin]) host.limit(cores)
 }
 
-/** Whether no node of the mesh counts any of them as overloaded. */
-export async function isCalm({ primary, entry, idle }: Site): Promise<boolean> {
-  for (const { node } of [entry, idle, primary])
-    if ((await node.nodes(DATABASE)).nodes.some(({ overloaded }) => overloaded)) return false
-  return true
+/** Returns the name of a node that the entry counts as overloaded, itself included. */
+export async function findOverloaded({ entry }: Site): Promise<string | undefined> {
+  return (await entry.node.nodes(DATABASE)).nodes.find(({ overloaded }) => overloaded)?.name
 }
 
 async function createMesh(): Promise<TestMesh> {

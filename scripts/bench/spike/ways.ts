@@ -18,7 +18,7 @@ export const CONNECTIONS = 24
 const TIMEOUT_MS = 30_000
 const WRITE_EVERY_MS = 500
 /** DuckDB sums this many rows in about the time in which PostgreSQL sums one. */
-const DUCKDB_ROWS_RATIO = 25
+export const DUCKDB_ROWS_RATIO = 25
 
 /** The first and the last id that a read sums. */
 export type Range = [number, number]
@@ -126,7 +126,9 @@ async function throughLibrary(site: Site, { node }: Place, route?: string): Prom
   const options = { database: DATABASE, timeoutMs: TIMEOUT_MS, ...(route && { route }) }
   return async (parameters) => {
     const result = await client.query(sql, { ...options, parameters })
-    await Array.fromAsync(result.rows())
+    const rows = []
+    for await (const row of result.rows()) rows.push(row)
+    if (rows.length === 0) throw new Error('a read gave no rows')
     return result.route?.decision === 'forward'
   }
 }
