@@ -37,7 +37,7 @@ export async function offerDuring<T>(
       dueMs -= (1000 * Math.log(1 - random())) / perSecond
       // A timer can fire a little early.
       while (dueMs > performance.now() && !ended.signal.aborted)
-        await sleep(Math.ceil(dueMs - performance.now()))
+        await sleep(Math.max(1, Math.ceil(dueMs - performance.now())))
       if (ended.signal.aborted) break
       sent.push(send(dueMs))
     }
