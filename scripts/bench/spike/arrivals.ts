@@ -1,4 +1,4 @@
-/** Sends reads at random moments, whatever the answers take, and times each from when it was due. */
+/** Sends reads at random moments, whatever the answers take. Times each from when it was due. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createRandom, type Random } from '../../../src/base/core/random.ts'
 import { interrupt } from './interrupt.ts'

@@ -9,7 +9,7 @@ export interface Combination {
   readonly rows: number
 }
 
-/** A surge takes 1.6 hosts, and the twin one more. Two cores carry that up to 0.6 of a core each. */
+/** A surge takes 1.6 hosts, and the twin one more. Two cores carry that for hosts up to 0.6. */
 export const COMBINATIONS = {
   usual: { cores: 0.45, busy: 4, rows: 15_000 },
   small: { cores: 0.3, busy: 2, rows: 10_000 },
