@@ -20,7 +20,7 @@ import {
 /** Each connection of a client runs this many reads before any is timed. */
 const WARM_UP = { mesh: 12, balanced: 9, idle: 1, twin: 4 } as const
 const CAPACITY_MS = 2_000
-/** After the warm-up, a node can stay overloaded for half a minute. */
+/** A node also counts the load of the whole machine, so other work there can keep it overloaded. */
 const CALM_MS_MAX = 60_000
 const POLL_MS = 500
 
@@ -107,7 +107,9 @@ async function waitUntilCalm(site: Site): Promise<void> {
   const endMs = performance.now() + CALM_MS_MAX
   for (let name = await findOverloaded(site); name; name = await findOverloaded(site)) {
     if (performance.now() > endMs)
-      return tell(`warning: ${name} stays overloaded without load, so the next event says little`)
+      return tell(
+        `warning: ${name} stays overloaded, so the next event says little. Is the machine busy?`,
+      )
     await pause(POLL_MS)
   }
 }
