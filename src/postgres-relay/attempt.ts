@@ -3,6 +3,7 @@
  * `classifying` to `preparing` in core/session.ts. They return false if they have not succeeded,
  * and throw a MeshError that fails the request. After a setback, the request gets a new attempt.
  */
+import { MeshError } from '../base/errors.ts'
 import { waitAtMost } from '../base/time/clock.ts'
 import { exempt, type Permit } from '../databases/copies/gate.ts'
 import { cancelledError } from '../engines/engine-errors.ts'
@@ -85,7 +86,8 @@ export class Attempt {
   /** A session looks at its replica before a setting, and before a block unless it is warm. */
   get isFresh(): boolean {
     if (this.#checked !== null) return true
-    const isExcused = this.#asked === 'server' || (this.#isWarm && this.#onlySteps(this.request))
+    const isDataless = this.#asked === 'server' || this.#asked === 'any-copy'
+    const isExcused = isDataless || (this.#isWarm && this.#onlySteps(this.request))
     return isExcused && this.permit !== null
   }
 
@@ -340,7 +342,20 @@ export class Attempt {
   async acquire(): Promise<void> {
     const { backend } = this.#exchange
     this.#isWarm = false
-    this.#keep(await backend.take(this.#need, this.#waits.signal), backend.link)
+    try {
+      this.#keep(await backend.take(this.#need, this.#waits.signal), backend.link)
+    } catch (error) {
+      const isTooStale = error instanceof MeshError && error.code === 'ERR_TOO_STALE'
+      if (!isTooStale || this.#need !== 'read' || !this.#fitsStaleCopy) throw error
+      this.#decide({ need: 'any-copy' })
+      await this.acquire()
+    }
+  }
+
+  /** Whether the request reads nothing, and begins no block that would. */
+  get #fitsStaleCopy(): boolean {
+    const { kinds } = this.request
+    return kinds?.every(({ shows, step }) => shows !== undefined && step !== 'begin') === true
   }
 
   /** Returns false if the request needs another connection after all. */

@@ -7,10 +7,13 @@ import { background } from '../../base/background.ts'
 import { assert } from '../../base/core/assert.ts'
 import type { ReadLevel } from '../../base/core/consistency.ts'
 import { pause, type Clock } from '../../base/time/clock.ts'
+import type { Finish } from '../../base/time/shared-question.ts'
 import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
 import { CopyAges } from './copy-ages.ts'
 import type { Copy } from './copy.ts'
-import type { FreshReads } from './fresh-reads.ts'
+import type { ReadPositions } from './read-positions.ts'
+import type { ReplicaProgress } from './replica-progress.ts'
+import type { SilentReplicas } from './silent-replicas.ts'
 
 /** Longest wait of a read that cannot leave its replica, and the pause between two checks. */
 const CATCH_UP_MS = 10_000
@@ -97,8 +100,21 @@ export function assertPermit(permit: Permit | null, peerId: string): asserts per
   assert(permit?.isFor(peerId) === true, 'no statement reaches a copy without a permit')
 }
 
+/** What the node knows and can ask of the copies' positions (fresh-reads.ts). */
+export interface CopyPositions {
+  readonly positions: Pick<ReadPositions, 'isSuperseded'>
+  readonly progress: Pick<ReplicaProgress, 'hasReached'>
+  readonly silence: SilentReplicas
+  asksPrimary(peerId: string, level: ReadLevel): boolean
+  knownRequiredAt(peerId: string, level: ReadLevel): string | null
+  requiredAt(peerId: string, level: ReadLevel): Promise<string | null>
+  whenReached(demand: StandingDemand, finish: Finish<string>): void
+  reaches(peerId: string, position: string): Promise<boolean>
+  isTooFarBehind(peerId: string, position: string): Promise<boolean>
+}
+
 export interface GateDeps {
-  readonly reads: FreshReads
+  readonly reads: CopyPositions
   readonly copyAt: (peerId: string) => Copy | null
   readonly clock: Clock
 }
@@ -110,7 +126,7 @@ export interface Patience {
 
 export class Gate {
   readonly #deps: GateDeps
-  readonly #reads: FreshReads
+  readonly #reads: CopyPositions
   readonly #ages: CopyAges
   #epoch = 0
 

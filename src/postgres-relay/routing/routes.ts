@@ -44,9 +44,10 @@ const TRACES_STAY_MS = 1_000
 /**
  * The kind of server for a transaction: `write` is the primary or the Citus coordinator, `read` any
  * copy, and `member` any server of a Citus cluster, also for writes. The other two ask about the
- * server that the node greets as; `server` reads no data, so that lag does not matter.
+ * server that the node greets as; `server` reads no data, so that lag does not matter. Nor does it
+ * at `any-copy`, for statements that read nothing.
  */
-export type Need = Access | 'member' | 'server' | 'server-and-data'
+export type Need = Access | 'member' | 'any-copy' | 'server' | 'server-and-data'
 
 export interface Taken {
   readonly link: ServerLink
@@ -361,9 +362,12 @@ export class Routes {
     const access = need === 'write' || need === 'member' ? 'write' : 'read'
     const asksOwn = (need === 'server' || need === 'server-and-data') && !namesPlace(hints)
     // A login or a question about the server must not wait for data. Later reads pass the gate.
-    const ignoresLag = (asksOwn && need === 'server') || !hasGreeted
+    const isForData = need !== 'server' && need !== 'any-copy'
+    const ignoresLag = (asksOwn && !isForData) || need === 'any-copy' || !hasGreeted
     const terms: Pick<TakeRequest, 'hints' | 'after'> = ignoresLag
-      ? { hints: { ...hints, consistency: 'eventual' } }
+      ? {
+          hints: { ...hints, consistency: 'eventual', ...(!isForData && { maxStalenessMs: null }) },
+        }
       : access === 'read'
         ? await consistency.forRead()
         : { hints }
@@ -386,7 +390,7 @@ export class Routes {
       writers: { home: this.#home, isSession: true, coordinator: fitsWorker ? null : 'required' },
       connect: async (target) => {
         const compared =
-          access === 'read' && need !== 'server' ? consistency.beforeReadsAt(target.peerId) : null
+          access === 'read' && isForData ? consistency.beforeReadsAt(target.peerId) : null
         if (compared !== null) await compared
         return await this.#kept.open(target, receiver, access)
       },
@@ -404,7 +408,7 @@ export class Routes {
       report,
       access,
       hints,
-      isForData: need !== 'server',
+      isForData,
       owner,
       cluster,
       wasSplit,

@@ -120,6 +120,23 @@ describe.skipIf(postgresBin === null)('PostgreSQL sessions', () => {
     }
   })
 
+  it('answer the checks of a pool while no copy is fresh enough for a read', async () => {
+    const { primary, port } = await startMesh()
+    const session = await open(port, 'shop', '-c reedbase.max_staleness=200ms')
+    expect(await session(COUNT)).toBe(0)
+    await primary.stop()
+    const isRefused = () =>
+      session(COUNT).then(
+        () => false,
+        () => true,
+      )
+    await until('a refusal', isRefused)
+    for (const check of ['SELECT 1', ';', 'RESET timezone']) {
+      await session(check)
+      expect(await isRefused()).toBe(true)
+    }
+  })
+
   it('are warned at a primary that hides a commit which they have seen', async () => {
     const { primary, replica, port, waitFor } = await startMesh('near')
     const reader = await open(port)

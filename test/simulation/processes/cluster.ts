@@ -92,7 +92,7 @@ export class Cluster {
       messages: { product: membership.messages },
       tunnels: { served: { recheck: nothing } },
       load: {
-        monitor: { setReadyDatabases: nothing },
+        monitor: { setReadyDatabases: nothing, strainFor: () => null },
         peers: { get: nothing },
         listeners: new Listeners(log),
         reportFrom: nothing,

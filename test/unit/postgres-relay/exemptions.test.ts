@@ -23,7 +23,17 @@ it.each([
   ['with a snapshot', 'SELECT * FROM t; COMMIT', 'same-snapshot'],
   ['with a snapshot', 'COMMIT; SELECT * FROM t', null],
   ['with a snapshot', 'COMMIT AND CHAIN; SELECT pg_is_in_recovery()', null],
-  ...['SELECT 1', 'SELECT f()', 'CALL p()', 'DO $$$$', 'EXECUTE a', 'LOCK t', 'SELEC']
+  ['read committed', 'SELECT 1', 'reads-nothing'],
+  ...[
+    'SELECT 1 FROM t',
+    'SELECT (TABLE t)',
+    'SELECT f()',
+    'CALL p()',
+    'DO $$$$',
+    'EXECUTE a',
+    'LOCK t',
+    'SELEC',
+  ]
     .concat(
       'DECLARE c CURSOR FOR SELECT 1',
       'COPY t TO STDOUT',

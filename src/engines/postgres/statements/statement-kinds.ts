@@ -152,6 +152,8 @@ function kindOf(node: unknown, isWhole = false): StatementKind {
       const facts = readFacts({ stmts: [{ stmt: node }] })
       const { tables, functions, types = [], writes } = facts
       const kind = kindOfQuery(node, facts)
+      if (isWhole && selectsConstants(name, tree))
+        return { ...kind, shows: 'state', uses: { tables, functions, types, changes: false } }
       if (isWhole && kind.effect !== 'write' && onlySetsLocalConfig(node, facts))
         return {
           ...SESSION,
@@ -166,6 +168,17 @@ function kindOf(node: unknown, isWhole = false): StatementKind {
       }
     }
   }
+}
+
+/** Pools check their connections with `SELECT 1`. */
+function selectsConstants(name: string, tree: Tree): boolean {
+  const { targetList = [], limitOption: _, op: __, ...clauses } = tree
+  const isConstant = (target: Tree): boolean => unwrap(unwrap(target)[1]?.['val'])[0] === 'A_Const'
+  return (
+    name === 'SelectStmt' &&
+    Object.keys(clauses).length === 0 &&
+    (targetList as Tree[]).every(isConstant)
+  )
 }
 
 function kindOfQuery(node: unknown, facts: StatementFacts): StatementKind {

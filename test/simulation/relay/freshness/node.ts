@@ -165,6 +165,9 @@ async function databasesOf(own: Server | null, around: Surroundings) {
   const { databases, setMember } = testDatabases({
     ...{ clock, engines: [local], loads: { get: load as never } },
     roundTripMsTo: () => peer.engine.roundTripMs ?? 0,
+    isStarved: () => clock.nowMs() % 2_000 < 1_000,
+    askPosition: () =>
+      peer.shown().then((position) => (position === null ? null : { position, ageMs: 0 })),
     askCommitted: () => peer.committed(),
     askShown: () => peer.shown(),
     askReached: (_, __, position) => peer.reaches(position),
@@ -205,7 +208,8 @@ export async function startNode(around: Surroundings) {
       return { ...GATEWAY, role, ready, lagMs, stalenessMs, isOrphaned }
     },
   }
-  const monitor = { cores: 8, memoryPercent: 0, thresholdsFor: () => ({ memoryPercent: 90 }) }
+  const thresholdsFor = () => ({ memoryPercent: 90 })
+  const monitor = { cores: 8, memoryPercent: 0, strain: { waitMs: 0 }, thresholdsFor }
   const readTimes = new ReadTimes({ ...views, monitor: monitor as never, options: ROUTING })
   const [byName, retryBudget] = [new StrategySet({ random }), new RetryBudget()]
   const partitions = { allows: () => true, refusalOf: () => null }
