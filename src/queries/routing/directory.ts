@@ -106,7 +106,10 @@ export class PeerDirectory {
       // Leave refusals to admission, where a more urgent query may displace another.
       inFlightMax: Infinity,
       excessRatio: Math.max(
-        excessRatio(monitor, load.thresholds),
+        excessRatio(
+          { cpuPercent: monitor.presentCpuPercent, memoryPercent: monitor.memoryPercent },
+          load.thresholds,
+        ),
         Math.min(1, waitingTotal / limit),
       ),
       lagMs: local?.lagMs ?? null,

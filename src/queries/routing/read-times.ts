@@ -147,7 +147,8 @@ export class ReadTimes {
     if (database.local === null) costs.handleRead(nowMs, outline, workMs, 1)
     else if (!isPostgres) return
     else if (peerId !== selfPeerId) costs.handleRemoteRead(nowMs, outline, durationMs / running)
-    else costs.handleRead(nowMs, outline, durationMs, monitor.cores / running)
+    // A quota of less than a core lets a single short statement run at full speed.
+    else costs.handleRead(nowMs, outline, durationMs, running === 1 ? 1 : monitor.cores / running)
   }
 
   #of(database: Database): Learned {
@@ -168,6 +169,9 @@ export class ReadTimes {
     const suspect = [local, ...peers].find((copy) => copy.peerId === peerId)
     // Long reads at a busy host are a matter of load, which has its own rules.
     if ((suspect?.cpuPercent ?? 0) >= BUSY_CPU_PERCENT) return false
+    // The readings show a burst too late.
+    const { drill, strain } = this.#deps.monitor
+    if (suspect === local && !drill && (strain.peakPercent ?? 0) >= BUSY_CPU_PERCENT) return false
     const others = peers.filter((peer) => peer !== suspect && canRelieve(peer))
     const [{ paces }, nowMs] = [this.#of(database), this.#deps.clock.nowMs()]
     // Peers that share the reads are compared by their paces, and a trial would only add queues.

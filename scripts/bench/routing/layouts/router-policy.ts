@@ -135,7 +135,13 @@ function localView(
     memoryPercent: 20,
     inFlight: host?.inFlight ?? 0,
     inFlightMax: Infinity,
-    excessRatio: host === undefined ? 0 : excessRatio(host.monitor, host.monitor.options),
+    excessRatio:
+      host === undefined
+        ? 0
+        : excessRatio(
+            { cpuPercent: host.monitor.presentCpuPercent, memoryPercent: 0 },
+            host.monitor.options,
+          ),
     lagMs: host?.lagMs ?? null,
     comparison: slowness && { ...slowness, elsewhereName: null, forwardedRatio: 1 },
   }

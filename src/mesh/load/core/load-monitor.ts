@@ -217,6 +217,12 @@ export class LoadMonitor {
     return !isStarting && this.strain.cpuPercent > cpuPercent ? this.strain.cpuPercent : null
   }
 
+  /** The CPU of the readings, or less if the glances show that it has fallen since. */
+  get presentCpuPercent(): number {
+    const peakPercent = this.#drill === null ? this.strain.peakPercent : null
+    return Math.min(this.cpuPercent, peakPercent ?? 100)
+  }
+
   /** Returns the thresholds of the database, or else those of the node. O(1). */
   thresholdsFor(database: string): LoadThresholds {
     return this.#judgeOf.get(database)?.judge.thresholds ?? this.options

@@ -54,7 +54,7 @@ export class ReadCosts {
   isCheap(outline: string): boolean {
     const cost = this.#costs.get(outline)
     if (cost === undefined) return false
-    if (cost?.runs === 0) cost.trials++
+    if (cost !== null && cost.runs < RUNS_MIN) cost.trials++
     return cost === null ? this.#meanSavedMs < WORTH_FORWARDING_MS : isCheap(cost)
   }
 
@@ -114,7 +114,10 @@ export class ReadCosts {
   }
 }
 
-function isCheap({ runs, cheapRatio, costlyMs, trials }: Cost): boolean {
-  if (runs === 0) return trials <= RUNS_MIN
-  return cheapRatio >= CHEAP_RUNS_RATIO || (runs < RUNS_MIN && runs * costlyMs < SURELY_COSTLY_MS)
+function isCheap({ runs, cheapRatio, costlyMs, trials, doublings }: Cost): boolean {
+  // A statement that has proved costly before is tried one run at a time.
+  const mayTry = trials <= (doublings > 0 ? runs + 1 : RUNS_MIN)
+  if (runs === 0) return mayTry
+  if (cheapRatio >= CHEAP_RUNS_RATIO) return true
+  return mayTry && runs < RUNS_MIN && runs * costlyMs < SURELY_COSTLY_MS
 }
