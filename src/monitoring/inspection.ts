@@ -95,6 +95,8 @@ export interface NodeInspection extends Configured<
     signal: AbortSignal,
   ): Promise<QueryResponse>
   isDraining(): boolean
+  /** Whether the host is really overloaded, so that work which can wait should do so. */
+  readonly isPressed: () => boolean
   /**
    * Calls `close` when the node stops: after its queries, before the rest, the last added first.
    */

@@ -106,7 +106,7 @@ function inspectMesh({
   membership: { self, mesh, members, driver },
   users: { directory: users },
   coordination: { agreement, leases },
-  load: { driver: loadDriver },
+  load: { driver: loadDriver, monitor },
   latency: { distances, peers: latencies, service: latencyService },
   memberViews,
   databaseViews,
@@ -149,6 +149,7 @@ function inspectMesh({
     announceAlertReceivers: (alertReceivers) => {
       driver.updateSelf({ alertReceivers })
     },
+    isPressed: () => monitor.isPressed,
     isDraining: () => members.selfState === 'left' || control.shutdown.isServingOn,
     members: (options) => memberViews.list(options),
     settings: control.meshSettings.service,

@@ -94,7 +94,9 @@ export class ForecastingNode {
         tables: { isWritten: engine !== undefined, metricsIntervalMs: 60_000 },
       },
       observation: { listeners: this.listeners },
-      load: { monitor: { setExpected: (expected) => void (this.expected = expected) } },
+      load: {
+        monitor: { isPressed: false, setExpected: (expected) => void (this.expected = expected) },
+      },
       engines: { engines: new Map(engine === undefined ? [] : [['reedbase', engine]]) },
       databases: { names: () => [...databases] },
       routing: { directory: this.directory },

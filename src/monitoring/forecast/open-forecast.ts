@@ -35,7 +35,7 @@ export interface ForecastDeps extends Pick<PlaneDeps, 'dataDir' | 'clock' | 'log
     readonly tables: { readonly isWritten: boolean; readonly metricsIntervalMs: number }
   }
   readonly observation: Pick<Observation, 'listeners'>
-  readonly load: { readonly monitor: Pick<LoadMonitor, 'setExpected'> }
+  readonly load: { readonly monitor: Pick<LoadMonitor, 'setExpected' | 'isPressed'> }
   readonly engines: { readonly engines: ReadonlyMap<string, Pick<QueryEngine, 'execute'>> }
   readonly databases: { names(): string[] }
   readonly routing: { readonly directory: { readonly usesForecasts: boolean } }
@@ -56,6 +56,7 @@ export function openForecast(deps: ForecastDeps): ForecastPlane {
   let learning: Promise<void> | null = null
   let retryAtMs = 0
   let failures = 0
+  let isWanted = false
   let running = { step: NaN, sinceMs: 0, readings: 0, cpuSum: 0 }
   const queries = new Map<string, number>()
 
@@ -101,8 +102,12 @@ export function openForecast(deps: ForecastDeps): ForecastPlane {
         cpuPercent: cpuSum / readings,
         queriesPerSecond: new Map(rates),
       })
-      const isWanted = deps.routing.directory.usesForecasts || cpuSum / readings >= BUSY_PERCENT
-      if (isWanted && clock.nowMs() >= retryAtMs) background(tryRestore(dayOf(clock.wallMs()) - 1))
+      isWanted ||= deps.routing.directory.usesForecasts || cpuSum / readings >= BUSY_PERCENT
+      // Reading the history would take the CPU from an overloaded host's queries.
+      if (isWanted && clock.nowMs() >= retryAtMs && !load.monitor.isPressed) {
+        isWanted = false
+        background(tryRestore(dayOf(clock.wallMs()) - 1))
+      }
     }
     queries.clear()
     announce()

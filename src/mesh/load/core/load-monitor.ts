@@ -214,7 +214,12 @@ export class LoadMonitor {
     if (cpuPercent >= 100 || this.#drill !== null) return null
     this.isStrainWanted = true
     const isStarting = this.#cpuReadings.length < smoothingReadings
-    return !isStarting && this.strain.cpuPercent > cpuPercent ? this.strain.cpuPercent : null
+    return !isStarting && this.strain.leastPercent > cpuPercent ? this.strain.meanPercent : null
+  }
+
+  /** Whether the host is overloaded, and not just by a drill. */
+  get isPressed(): boolean {
+    return this.overloaded && this.#drill === null
   }
 
   /** The CPU of the readings, or less if the glances show that it has fallen since. */

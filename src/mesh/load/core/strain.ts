@@ -21,22 +21,26 @@ export interface Glance {
 export class Strain {
   readonly #percents: number[] = []
   /** The CPU has been at least this high for 0.7 s. */
-  cpuPercent = 0
+  leastPercent = 0
+  meanPercent = 0
   /** The most that it has been in that time; null without a glance. */
   peakPercent: number | null = null
   /** The time that this node waits for a CPU each time that it wakes. */
   waitMs = 0
 
   handleGlance({ cpuPercent, waitMs }: Glance): void {
-    if (this.#percents.push(Math.min(100, cpuPercent)) > GLANCES) this.#percents.shift()
-    this.cpuPercent = this.#percents.length < GLANCES ? 0 : Math.min(...this.#percents)
-    this.peakPercent = Math.max(...this.#percents)
+    const percents = this.#percents
+    if (percents.push(cpuPercent) > GLANCES) percents.shift()
+    this.leastPercent = percents.length < GLANCES ? 0 : Math.min(...percents)
+    // A quota is charged late, so a single glance may lie well above or below 100 %.
+    this.meanPercent = Math.min(100, percents.reduce((sum, one) => sum + one) / percents.length)
+    this.peakPercent = Math.max(...percents)
     if (waitMs !== null) this.waitMs += (waitMs - this.waitMs) / WAIT_GLANCES
   }
 
   /** The glances have ended. */
   clear(): void {
-    this.#percents.length = this.cpuPercent = this.waitMs = 0
+    this.#percents.length = this.leastPercent = this.meanPercent = this.waitMs = 0
     this.peakPercent = null
   }
 }

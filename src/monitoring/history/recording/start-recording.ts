@@ -53,7 +53,7 @@ export interface RecordingDeps {
     NodeInspection,
     'clock' | 'log' | 'dataDir' | 'options' | 'pingIntervalMs' | 'members' | 'observe' | 'onClose'
   > &
-    Partial<Pick<NodeInspection, 'status'>>
+    Partial<Pick<NodeInspection, 'status' | 'isPressed'>>
   /** Source of metrics/p2p.csv; if absent, the file is not written. */
   readonly metrics?: Pick<MetricsSource, 'samples'> | undefined
   readonly files?: TableFileSystem
@@ -63,6 +63,8 @@ export interface RecordingDeps {
 
 /** A SIGKILL loses the samples of one interval. A shorter interval costs idle nodes more CPU. */
 const FLUSH_INTERVAL_MS = 15_000
+/** An overloaded host leaves out this many writes in a row, unless many rows wait. */
+const POSTPONED = { writesMax: 3, rowsMax: 2_000 } as const
 /** Time between two checks of the file sizes; in between they are estimated. */
 const PRUNE_INTERVAL_MS = 600_000
 /** Maximum time for the last write when the node stops. */
@@ -79,7 +81,7 @@ export function startRecording(deps: RecordingDeps): Recording {
 }
 
 /** A writer of any kind of row. */
-type AnyWriter = Pick<TableWriter<TableRow>, 'file' | 'written' | 'dropped' | 'write'>
+type AnyWriter = Pick<TableWriter<TableRow>, 'file' | 'written' | 'dropped' | 'pending' | 'write'>
 
 class Recorder implements Recording {
   readonly #deps: RecordingDeps
@@ -97,6 +99,7 @@ class Recorder implements Recording {
   readonly #metrics: TableWriter<MetricRow>
   readonly #minutes: Readonly<Record<TableName, TableWriter<AggregateRow>>>
   readonly #writers: readonly AnyWriter[]
+  #postponed = 0
   #statuses = new Map<string, string>()
   /** The current write; the next one waits for it. */
   #writing: Promise<void> = Promise.resolve()
@@ -195,7 +198,7 @@ class Recorder implements Recording {
     })
     // Write at once, to repair files after a crash.
     background(this.flush())
-    this.#every('flush', FLUSH_INTERVAL_MS, () => this.flush())
+    this.#every('flush', FLUSH_INTERVAL_MS, () => this.#flushUnlessPressed())
     if (metrics !== undefined)
       this.#every('metrics', options.tables.metricsIntervalMs, () => this.#sample(metrics))
     onClose('history', async () => {
@@ -218,6 +221,15 @@ class Recorder implements Recording {
       return this.#writing
     })
     return this.#waiting
+  }
+
+  async #flushUnlessPressed(): Promise<void> {
+    const mayWait =
+      this.#postponed < POSTPONED.writesMax &&
+      this.#writers.every(({ pending }) => pending < POSTPONED.rowsMax)
+    this.#postponed =
+      mayWait && this.#deps.inspection.isPressed?.() === true ? this.#postponed + 1 : 0
+    if (this.#postponed === 0) await this.flush()
   }
 
   #every(name: 'flush' | 'metrics', intervalMs: number, work: () => Promise<void>): void {
@@ -337,7 +349,7 @@ class Recorder implements Recording {
   }
 
   async #prune(): Promise<void> {
-    const { clock } = this.#deps.inspection
+    const { clock, options, isPressed } = this.#deps.inspection
     this.#nextPruneMs = clock.nowMs() + PRUNE_INTERVAL_MS
     this.#endedAtLastPrune = this.#endedFiles()
     const openNames = new Set(
@@ -349,6 +361,8 @@ class Recorder implements Recording {
       { nowMs: clock.nowMs(), wallMs: clock.wallMs() },
       { openNames, openBytes: this.#openBytes() },
     )
+    // Packing needs an engine. It waits out an overload, unless files might be deleted for that.
+    if (isPressed?.() === true && this.bytes < options.tables.bytesMax / 2) return
     // Runs in the background. Packed files have other sizes, so look at them with the next write.
     background(
       this.#deps.packer?.pack(openNames).then((packed) => {

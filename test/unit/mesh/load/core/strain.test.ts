@@ -9,7 +9,7 @@ function strainedAt(fromMs: number, toMs: number) {
   for (let endMs = GLANCE_MS; endMs < 5_000; endMs += GLANCE_MS) {
     const fullMs = Math.max(0, Math.min(endMs, toMs) - Math.max(endMs - GLANCE_MS, fromMs))
     strain.handleGlance({ cpuPercent: 25 + (75 * fullMs) / GLANCE_MS, waitMs: null })
-    if (strain.cpuPercent > 80) times.push(endMs)
+    if (strain.leastPercent > 80) times.push(endMs)
   }
   return times
 }
@@ -34,7 +34,7 @@ it('keeps the wait for the CPU through a glance in which the node has slept', ()
   strain.handleGlance({ cpuPercent: 100, waitMs: null })
   expect(strain.waitMs).toBeCloseTo(8)
   strain.clear()
-  expect(strain).toMatchObject({ cpuPercent: 0, waitMs: 0 })
+  expect(strain).toMatchObject({ leastPercent: 0, peakPercent: null, waitMs: 0 })
 })
 
 it.each([

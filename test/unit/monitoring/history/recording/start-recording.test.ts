@@ -539,3 +539,12 @@ describe('metrics that cannot be read', () => {
     expect(await read('metrics/p2p.csv')).toHaveLength(2)
   })
 })
+
+it('writes four times as rarely while the host is overloaded', async () => {
+  const { node, recording } = await start('2026-03-01T10:00:00Z', {
+    before: async ({ inspection }) => void Object.assign(inspection, { isPressed: () => true }),
+  })
+  const flush = vi.spyOn(recording, 'flush').mockResolvedValue()
+  await node.clock.pass(125_000)
+  expect(flush).toHaveBeenCalledTimes(2)
+})
