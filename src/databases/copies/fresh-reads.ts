@@ -157,6 +157,12 @@ export class FreshReads {
       : position
   }
 
+  /** The time that a read for a replica waits for its questions while this host is starved. */
+  get starvedWaitMs(): number {
+    const { waitMs } = this.#levelPeers
+    return waitMs > 0 && this.#deps.isStarved?.() === true ? waitMs : 0
+  }
+
   /** Whether a read would have to wait for a starved local replica's position. */
   #sparesLocal(peerId: string, level: ReadLevel): boolean {
     const { self, local, isStarved, isPrimaryUp } = this.#deps

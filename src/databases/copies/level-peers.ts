@@ -11,6 +11,8 @@ import { isAtOrBefore, laterPosition } from '../../query-protocol/core/position.
 /** After this time, or if the peer lags, the local server is asked as usual. */
 const ANSWER_MS = 50
 const TRY_AGAIN_MS = 500
+/** The mean wait is of about this many reads, and holds this long, so that replicas are tried again. */
+const WAIT = { reads: 4, holdsMs: 5_000 } as const
 const PEERS_MAX = 1_024
 
 export interface LevelPeersDeps {
@@ -31,21 +33,33 @@ export class LevelPeers {
   readonly #deps: LevelPeersDeps
   readonly #ofPrimary: SharedQuestion<string>
   readonly #peers = new RecentMap<string, Peer>(PEERS_MAX)
+  #waited = { ms: 0, untilMs: -Infinity }
 
   constructor(deps: LevelPeersDeps) {
     this.#deps = deps
     this.#ofPrimary = this.#shared(deps.askWritten)
   }
 
+  /** The time that reads have lately waited for these questions, mostly for this node's CPU. */
+  get waitMs(): number {
+    return this.#deps.clock.nowMs() < this.#waited.untilMs ? this.#waited.ms : 0
+  }
+
   /** Returns the primary's present position if the peer has it already; otherwise null. */
   async positionAt(peerId: string): Promise<string | null> {
     const [{ clock }, peer] = [this.#deps, this.#of(peerId)]
-    if (clock.nowMs() < peer.skipsUntilMs) return null
+    const askedMs = clock.nowMs()
+    if (askedMs < peer.skipsUntilMs) return null
     const written = await this.#ofPrimary.ask()
     if (written !== null && !isAtOrBefore(written, peer.shown))
       peer.shown = laterPosition(peer.shown, (await peer.question.ask()) ?? '')
+    const [nowMs, meanMs] = [clock.nowMs(), this.waitMs]
+    this.#waited = {
+      ms: meanMs + (nowMs - askedMs - meanMs) / WAIT.reads,
+      untilMs: nowMs + WAIT.holdsMs,
+    }
     if (written !== null && isAtOrBefore(written, peer.shown)) return written
-    peer.skipsUntilMs = clock.nowMs() + TRY_AGAIN_MS
+    peer.skipsUntilMs = nowMs + TRY_AGAIN_MS
     return null
   }
 

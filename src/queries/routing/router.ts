@@ -201,6 +201,7 @@ export class Router {
       paceAt: (peerId) => paces.at(clock.nowMs(), peerId),
       statementsAt: balance.at,
       questionMs: asksPrimary ? owner.roundTripMs : 0,
+      starvedWaitMs: reads.starvedWaitMs,
       // The mean includes the read that asks.
       waitingForPosition: Math.max(now, mean - 1),
       lagWaitMsAt: (peerId) => reads.lagWaitMs(peerId, level),

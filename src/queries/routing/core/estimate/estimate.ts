@@ -41,19 +41,25 @@ export function estimate(copy: CopyView, situation: Situation, measured: Measure
   const lagMs = waits ? measured.lagWaitMsAt(copy.peerId) : 0
   const queueMs = measured.usualMs * queueAt(copy, pace, situation, measured)
   const serviceMs = measured.usualMs * pace.alone
-  const cpuWaitMs = (situation.local.cpuWaitMs ?? 0) * wakesFor(copy, situation, measured)
+  const cpuWaitMs = cpuWaitMsAt(copy, situation, measured)
   const totalMs = distanceMs + questionMs + lagMs + cpuWaitMs + queueMs + serviceMs
   return { copy, distanceMs, questionMs, lagMs, cpuWaitMs, queueMs, serviceMs, totalMs }
 }
 
 /**
- * Counts the further times that this node has to get a CPU because of the read. One that leaves
+ * Returns the further time that this node waits for a CPU because of the read. One for a replica
  * wakes it for a question. One that stays takes the CPU from the node, which each read elsewhere
  * needs for its request and its answer.
  */
-function wakesFor(copy: CopyView, { local, peers }: Situation, measured: Measured): number {
-  if (copy !== local) return copy.role === 'primary' ? 0 : 1
-  return peers().reduce((sum, { peerId }) => sum + 2 * measured.statementsAt(peerId).count, 0)
+function cpuWaitMsAt(copy: CopyView, { local, peers }: Situation, measured: Measured): number {
+  const { cpuWaitMs: eachMs = 0 } = local
+  if (copy !== local)
+    return copy.role === 'primary' ? 0 : Math.max(eachMs, measured.starvedWaitMs ?? 0)
+  if (eachMs === 0) return 0
+  return peers().reduce(
+    (ms, { peerId }) => ms + 2 * eachMs * measured.statementsAt(peerId).count,
+    0,
+  )
 }
 
 function distanceMsTo(copy: CopyView, { peers, options }: Situation, measured: Measured): number {

@@ -25,6 +25,8 @@ export interface Measured {
   readonly statementsAt: (peerId: string) => Readonly<NodeStatements>
   /** The round trip for which a replica waits for the primary's position; 0 if it need not. */
   readonly questionMs: number
+  /** The time that a starved node needs for its questions before a read at a replica. */
+  readonly starvedWaitMs?: number
   /** The other reads that wait for that position. */
   readonly waitingForPosition: number
   readonly lagWaitMsAt: (peerId: string) => number
