@@ -10,8 +10,8 @@ import type { Log } from '../../base/log.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 
 const readingIntervalMs = 1_000
-/** Glances end this long after routing has last asked, so that an idle node takes none. */
-const GLANCES_FOR_MS = 5_000
+/** Glances end 5 s after routing has last asked, so that an idle node takes none. */
+const GLANCES_AFTER_ASKING = Math.ceil(5_000 / GLANCE_MS)
 
 export interface LoadDriverDeps {
   readonly monitor: LoadMonitor
@@ -36,13 +36,14 @@ export class LoadDriver {
   readonly #timer: MachineTimer
   #readingTimer: Timer | null = null
   #glanceTimer: Timer | null = null
-  #glancesUntilMs = -Infinity
+  #glancesLeft = 0
   #isStopped = false
   #last: { readonly reading: LoadReading; readonly atWallMs: number } | null = null
   readonly counters = { readings: 0, readingFailures: 0 }
 
   constructor(deps: LoadDriverDeps) {
     this.#deps = deps
+    deps.monitor.onStrainAsked = this.#keepGlancing
     this.#timer = new MachineTimer(deps.clock, deps.monitor, (nowMs) => {
       this.#perform(deps.monitor.handleTimeout(nowMs))
     })
@@ -103,7 +104,6 @@ export class LoadDriver {
       const effects = monitor.handleReading(nowMs, reading)
       const news =
         serviceTimesMs === undefined ? [] : monitor.handleServiceTimes(nowMs, serviceTimesMs())
-      if (monitor.isStrainWanted) this.#keepGlancing(nowMs)
       // One snapshot reports both.
       const isPublished = effects.some(({ kind }) => kind === 'publish')
       this.#perform(isPublished ? effects : [...effects, ...news])
@@ -115,10 +115,9 @@ export class LoadDriver {
     }
   }
 
-  #keepGlancing(nowMs: number): void {
-    this.#deps.monitor.isStrainWanted = false
-    this.#glancesUntilMs = nowMs + GLANCES_FOR_MS
-    if (this.#glanceTimer === null) this.#glance()
+  readonly #keepGlancing = (): void => {
+    this.#glancesLeft = GLANCES_AFTER_ASKING
+    if (!this.#isStopped) this.#glanceTimer ??= this.#deps.clock.setTimer(0, this.#glance)
   }
 
   readonly #glance = (): void => {
@@ -130,7 +129,7 @@ export class LoadDriver {
     } catch {
       // The process is out of file descriptors. The next reading fails too, and reports that.
     }
-    const goesOn = clock.nowMs() < this.#glancesUntilMs
+    const goesOn = this.#glancesLeft-- > 0
     if (glance !== null && goesOn) monitor.strain.handleGlance(glance)
     else monitor.strain.clear()
     if (goesOn) this.#glanceTimer = clock.setTimer(GLANCE_MS, this.#glance)

@@ -74,8 +74,8 @@ interface DatabaseJudge {
 
 export class LoadMonitor {
   readonly strain = new Strain()
-  /** Set whenever routing asks about the strain. The driver glances only for a while after that. */
-  isStrainWanted = false
+  /** The driver glances only for a while after routing has asked about the strain. */
+  onStrainAsked: (() => void) | null = null
   #options: LoadOptions
   readonly #peerId: string
   readonly #deadlines = new Deadlines<Deadline>()
@@ -212,7 +212,7 @@ export class LoadMonitor {
   strainFor(database: string): number | null {
     const { cpuPercent } = this.thresholdsFor(database)
     if (cpuPercent >= 100 || this.#drill !== null) return null
-    this.isStrainWanted = true
+    this.onStrainAsked?.()
     const isStarting = this.#cpuReadings.length < smoothingReadings
     return !isStarting && this.strain.leastPercent > cpuPercent ? this.strain.meanPercent : null
   }

@@ -13,6 +13,7 @@ import { nearest } from '../strategies/nearest.ts'
 import type { AnswerEstimate, CopyView } from '../types.ts'
 import type { Measured } from './measured.ts'
 import type { Pace } from './pace-fit.ts'
+import { WORTH_FORWARDING_MS } from '../read-costs.ts'
 
 export interface Estimated extends AnswerEstimate {
   readonly copy: CopyView
@@ -82,7 +83,7 @@ function queueAt(
   copy: CopyView,
   { alone, perStatement }: Pace,
   { local, peers, options }: Situation,
-  { statementsAt, questionMs, waitingForPosition, fullCores }: Measured,
+  { statementsAt, questionMs, waitingForPosition, fullCores, usualMs }: Measured,
 ): number {
   const { count, connecting } = statementsAt(copy.peerId)
   let forCpu = perStatement * count
@@ -93,9 +94,12 @@ function queueAt(
     forCpu += waitingForPosition * (isNear ? alone : count > 0 ? perStatement : 0)
   }
   if (copy === local && fullCores !== null) {
-    let all = count + waitingForPosition
+    let relayed = waitingForPosition
     for (const there of peers().map(({ peerId }) => statementsAt(peerId)))
-      all += there.count + there.connecting
+      relayed += there.count + there.connecting
+    // Relaying a long read takes only a part of its time, unless the host has none to spare.
+    const all =
+      count + relayed * (local.overloaded ? 1 : Math.min(1, WORTH_FORWARDING_MS / usualMs))
     forCpu = Math.max(perStatement * all, alone * ((all + 1) / fullCores - 1))
   }
   // Each statement that ends frees a connection.
