@@ -9,6 +9,7 @@ import type { MembershipPlane } from '../membership/open-membership.ts'
 import { PeerLatencies } from './core/peer-latencies.ts'
 import { TwoHopRoutes } from './core/two-hop.ts'
 import type { TwoHopOptions } from './core/two-hop-options.ts'
+import { DeadConnections } from './dead-connections.ts'
 import { Distances } from './distances.ts'
 import { LatencyDriver, type LatencyDriverDeps } from './latency-driver.ts'
 import { LatencyService } from './latency-service.ts'
@@ -63,6 +64,18 @@ export async function openLatency(deps: LatencyDeps): Promise<LatencyPlane> {
       log,
     })
     closers.keep('two-hop routes', twoHop)
+    const deadConnections = new DeadConnections({
+      mesh,
+      twoHop,
+      isAlive: (peerId) => membership.members.stateOf(peerId) === 'alive',
+      pathTo: (peerId) => membership.members.paths().find((path) => path.peerId === peerId),
+      nameOf: membership.nameOf,
+      pingTimeoutMs,
+      failuresMax: unhealthyAfterFailures,
+      clock,
+      log,
+    })
+    closers.keep('dead connections', deadConnections)
     const service = new LatencyService({
       clock,
       thresholdMs: latencyThresholdMs,
@@ -83,6 +96,7 @@ export async function openLatency(deps: LatencyDeps): Promise<LatencyPlane> {
         service.handleLost(peerId, source)
         onLost(peerId, source)
         twoHop.handleLost(peerId)
+        deadConnections.handleLost(peerId)
       },
     })
     closers.keep('latency', driver)

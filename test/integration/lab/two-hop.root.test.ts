@@ -104,7 +104,7 @@ describe.skipIf(obstacle !== null)('a query whose direct path is broken', () => 
     rmSync(folder, { recursive: true, force: true })
   })
 
-  it('is relayed by the third node, which the route report names', async () => {
+  it('leaves the dead connection for the third node, which the route report names', async () => {
     const direct = await rdb(
       entry,
       'db:query',
@@ -117,24 +117,17 @@ describe.skipIf(obstacle !== null)('a query whose direct path is broken', () => 
       expect.not.stringContaining('two-hop'),
     ])
     runCommand(network.on(entry, ['ip', 'route', 'add', 'blackhole', `${addressOf(copy)}/32`]))
-    const around = await until(
-      'a query to get through',
-      async () => {
-        const result = await rdb(
-          entry,
-          'db:query',
-          'numbers',
-          'SELECT sum(prime) AS total FROM primes',
-          '--explain',
-          '--timeout',
-          '3s',
-        )
-        return result.code === 0 && (result.stdout + result.stderr).includes('two-hop')
-          ? result
-          : null
-      },
-      60_000,
+    // The query enters the stream that the first one left open, before the cut is known.
+    const around = await rdb(
+      entry,
+      'db:query',
+      'numbers',
+      'SELECT sum(prime) AS total FROM primes',
+      '--explain',
+      '--timeout',
+      '25s',
     )
+    expect(around.code, around.stderr).toBe(0)
     expect(around.stdout).toMatch(/\b5\b/)
     expect(around.stdout + around.stderr).toContain('by way of host1, a two-hop route')
     const relayed = (await ask<NodeStatusView>(relay, 'status')).counters

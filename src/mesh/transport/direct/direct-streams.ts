@@ -121,6 +121,13 @@ export class DirectStreams {
     return { open: this.#live.size, sentBytes: sent, receivedBytes: received }
   }
 
+  /** Bytes that have arrived on the open direct streams of a peer. */
+  receivedBytes(peerId: string): number {
+    let bytes = 0
+    for (const live of this.#live) if (live.peerId === peerId) bytes += live.secured.tcp.bytesRead
+    return bytes
+  }
+
   offer(protocol: string, handler: (stream: ByteStream) => void, streamsMax: number): void {
     this.#offers.set(protocol, { handler, streamsMax })
   }

@@ -414,6 +414,11 @@ export class Mesh implements PeerStreams {
     return this.#connections.receivedBytes(peerId)
   }
 
+  /** Like `receivedBytes`, but includes the direct streams. */
+  allReceivedBytes(peerId: string): number {
+    return this.receivedBytes(peerId) + this.direct.receivedBytes(peerId)
+  }
+
   async handle(
     protocol: string,
     handler: (stream: ByteStream) => void,
