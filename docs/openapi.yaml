@@ -1469,6 +1469,16 @@ components:
         peerId: { type: string }
         name: { type: string }
         nameConflict: { type: boolean }
+        probations:
+          type: array
+          items:
+            type: object
+            required: [name, local, untilWallMs, reason]
+            properties:
+              name: { type: string }
+              local: { type: boolean }
+              untilWallMs: { type: number }
+              reason: { type: string }
         pid: { type: integer }
         state: { $ref: '#/components/schemas/MemberState' }
         version: { type: string }
@@ -1688,6 +1698,8 @@ components:
         nameConflict: { type: boolean }
         denied: { type: boolean }
         probationUntilWallMs: { type: [number, 'null'] }
+        probationReason: { type: string }
+        sharedBy: { type: array, items: { type: string } }
         flapping: { type: boolean }
         removedBy: { type: [string, 'null'] }
         path: { type: [string, 'null'] }

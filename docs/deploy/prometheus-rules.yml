@@ -115,6 +115,16 @@ groups:
             remedy:
               'Keep one group, as the guide to coordination says: each gives out its own leases.',
           }
+      - alert: ReedbaseSharedIdentity
+        expr:
+          max without (instance, severity) (reedbase_alert_active{rule="sharedIdentity",
+          drill="false"}) == 1
+        labels: { severity: critical, rule: sharedIdentity }
+        annotations:
+          {
+            summary: 'Two processes use the identity of one node',
+            remedy: 'Stop the copy, and delete identity.key from its data folder.',
+          }
       # Nodes of version 0.2 have no measured ratio.
       - alert: ReedbaseCpuHigh
         expr:

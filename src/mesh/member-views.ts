@@ -1,12 +1,14 @@
 /** The members with their state, latency and load, as operators see them. */
+import { writeHostPort } from '../base/options/values.ts'
 import { type Clock, wallOf } from '../base/time/clock.ts'
 import type { LatencyPlane } from './latency/open-latency.ts'
 import type { LoadPlane } from './load/open-load.ts'
 import type { LoadView } from './load/views.ts'
-import type { Member, MemberState, PathFinding } from './membership/core/types.ts'
+import { probationReason } from './membership/core/members/event-reasons.ts'
+import type { Evidence, Member, MemberState, PathFinding } from './membership/core/types.ts'
 import type { MembershipPlane } from './membership/open-membership.ts'
 import { recordView } from './membership/to-views.ts'
-import type { MemberView } from './membership/views.ts'
+import type { MemberView, ProbationView } from './membership/views.ts'
 import type { PeerClocks } from './peer-clocks.ts'
 import { isExpected } from './membership/core/members/member-table.ts'
 
@@ -64,6 +66,7 @@ export class MemberViews {
     const { members, names } = membership
     const { record } = members.self
     const findings = new Map(members.paths().map(({ peerId, finding }) => [peerId, finding]))
+    const probation = members.ownProbation(this.#deps.clock.nowMs())
     const self: MemberView = {
       ...this.self(),
       record: recordView(record),
@@ -76,13 +79,53 @@ export class MemberViews {
       load: { ...this.localLoad(), ageMs: 0 },
       nameConflict: names.isContested(record.name),
       denied: false,
-      probationUntilWallMs: null,
+      ...this.#troubles(record.peerId, probation?.untilMs ?? null, probation?.evidence),
       flapping: false,
       removedBy: null,
       path: null,
     }
     const others = members.members().filter(({ removedBy }) => withRemoved || removedBy === null)
     return [self, ...others.map((member) => this.#memberView(member, findings))]
+  }
+
+  /** The members on probation, this node first. */
+  probations(): ProbationView[] {
+    const { members, nameOf } = this.#deps.membership
+    const { clock } = this.#deps
+    const own = members.ownProbation(clock.nowMs())
+    const others = members
+      .members()
+      .flatMap(({ signed, probationUntilMs, probationFor = 'probe' }) =>
+        probationUntilMs === null
+          ? []
+          : { peerId: signed.record.peerId, untilMs: probationUntilMs, evidence: probationFor },
+      )
+    const { peerId: selfId } = members.self.record
+    return [...(own === null ? [] : [{ ...own, peerId: selfId }]), ...others].map(
+      ({ peerId, untilMs, evidence }) => ({
+        name: nameOf(peerId),
+        local: peerId === selfId,
+        untilWallMs: wallOf(clock, untilMs),
+        reason: probationReason(evidence),
+      }),
+    )
+  }
+
+  #troubles(
+    peerId: string,
+    probationUntilMs: number | null,
+    evidence: Evidence | undefined,
+  ): Pick<MemberView, 'probationUntilWallMs' | 'probationReason' | 'sharedBy'> {
+    const { membership, clock } = this.#deps
+    const sharedBy = membership.members
+      .twinsOf(clock.nowMs(), peerId)
+      ?.map(({ udpHost: host, udpPort: port }) => writeHostPort({ host, port }))
+      .sort()
+    return {
+      probationUntilWallMs: probationUntilMs === null ? null : wallOf(clock, probationUntilMs),
+      ...(evidence && { probationReason: probationReason(evidence) }),
+      ...(sharedBy && { sharedBy }),
+    }
   }
 
   #memberView(member: Member, findings: ReadonlyMap<string, PathFinding>): MemberView {
@@ -108,7 +151,7 @@ export class MemberViews {
       latency: latency !== null && latency.samples > 0 ? latency : null,
       nameConflict: names.isContested(record.name),
       denied: !access.isAllowed(peerId),
-      probationUntilWallMs: probationUntilMs === null ? null : wallOf(clock, probationUntilMs),
+      ...this.#troubles(peerId, probationUntilMs, member.probationFor),
       flapping,
       removedBy: removedBy === null ? null : nameOf(removedBy),
       path: findings.get(peerId) ?? 'unknown',

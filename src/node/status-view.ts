@@ -1,4 +1,5 @@
 /** The status of a node, as `rdb status` and `GET /api/v1/status` show it. */
+import type { ProbationView } from '../mesh/membership/views.ts'
 import type { AlertView } from '../monitoring/alerts/views.ts'
 import type { MonitoredStatus } from '../monitoring/status-view.ts'
 import type { SettingsStatusView } from './mesh-settings/views.ts'
@@ -10,6 +11,8 @@ export interface NodeStatusView extends MonitoredStatus {
   readonly name: string
   /** True when another member has the same name. */
   readonly nameConflict: boolean
+  /** Absent unless a member, or this node, is on probation. */
+  readonly probations?: readonly ProbationView[]
   readonly pid: number
   readonly version: string
   /** The commit that the node was built from; null if unknown. Older nodes omit it. */

@@ -83,6 +83,7 @@ export function nodeStatus(
   { httpUrl, isHttpOpen, postgres, alerts }: Announced,
 ): NodeStatusView {
   const { mesh, datagrams, members, names, partitions } = membership
+  const probations = memberViews.probations()
   const replicaReads = routing.readShares.overview()
   return {
     ...memberViews.self(),
@@ -109,6 +110,7 @@ export function nodeStatus(
     refusedPrimaries: databaseViews.refusedPrimaries(),
     load: { ...memberViews.localLoad(), ...(load.monitor.isRecovering && { isRecovering: true }) },
     members: memberViews.countByState(),
+    ...(probations.length > 0 && { probations }),
     partition: partitions.partitionStatus(),
     quorum: partitions.quorumStatus(),
     coordination:

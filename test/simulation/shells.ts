@@ -285,6 +285,7 @@ export class Shells {
         })
         break
       }
+      case 'probation':
       case 'rtt':
       case 'lost':
       case 'load':

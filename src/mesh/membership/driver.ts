@@ -29,7 +29,8 @@ import { BrokenLeaves } from './broken-leaves.ts'
 import { countRecipients, relayVerdict } from './relaying.ts'
 import { permittedUpdates } from './access/removals.ts'
 import { SyncDriver, type SyncDriverDeps } from './sync.ts'
-import { pause } from '../../base/time/clock.ts'
+import { pause, wallOf } from '../../base/time/clock.ts'
+import { probationReason, seconds } from './core/members/event-reasons.ts'
 
 const leaveCheckMs = 20
 /**
@@ -288,6 +289,17 @@ export class MembershipDriver {
     )
   }
 
+  #logProbation(): void {
+    const { clock, log } = this.#deps
+    const probation = this.#membership.ownProbation(this.#nowMs)
+    if (probation === null) return log.info({}, 'the probation of this node is over')
+    const { untilMs, evidence } = probation
+    log.warn(
+      { untilWallMs: wallOf(clock, untilMs), evidence },
+      `this node is on probation because ${probationReason(evidence)}: its peers send it no queries until it has been well for another ${seconds(untilMs - this.#nowMs)}`,
+    )
+  }
+
   #perform(effects: readonly MembershipEffect[]): void {
     const { listeners, datagrams, addresses } = this.#deps
     const isTableChanged = effects.some(({ kind }) => kind === 'event' || kind === 'forgotten')
@@ -340,6 +352,9 @@ export class MembershipDriver {
           break
         case 'twin':
           this.#warnOfTwin(effect.record)
+          break
+        case 'probation':
+          this.#logProbation()
           break
       }
     }

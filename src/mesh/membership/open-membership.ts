@@ -2,7 +2,7 @@
  * The plane that knows who is in the mesh: sockets, the member table, names, partitions, keys and
  * which peers this node accepts. Later planes subscribe to `listeners` before `start`.
  */
-import { lookup } from 'node:dns/promises'
+import { resolveName } from '../../base/net/resolve-name.ts'
 import { loadKeyring } from './keys/keyring-file.ts'
 import {
   loadMemberSnapshot,
@@ -30,6 +30,7 @@ import type { Datagrams } from '../transport/datagrams.ts'
 import { createRecordSigner, createRecordVerifier } from './wire/signatures.ts'
 import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
 import type { DatabaseOffer, Member, MemberRecord } from './core/types.ts'
+import { knownMembers } from './joining/known-members.ts'
 import { LargeDatagrams } from './reachability/large-datagrams.ts'
 import { PathChecks } from './reachability/path-checks.ts'
 import { ReachabilityService } from './reachability/reachability.ts'
@@ -204,17 +205,22 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
     const seeds = new Seeds({
       seeds: options.seeds,
       target,
-      remembered: memory.remembered,
+      ...knownMembers({
+        members,
+        memory,
+        clock,
+        reached: () => reachedMembers(table),
+        isAllowed: access.isAllowed,
+        hasKey: () => mesh.clusterKeys.length > 0,
+      }),
       retryMsMax: options.seedRetryMaxMs,
       selfPeerId: mesh.peerId,
       clock,
       random,
       log,
       dial: (address, signal) => mesh.dial(address, signal),
-      resolve: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
+      resolve: (host) => resolveName(host, { clock }),
       sync: (peerId) => driver.sync(peerId),
-      aliveCount: () => members.aliveCount,
-      isMember: (peerId) => (members.stateOf(peerId) ?? 'failed') !== 'failed',
     })
     closers.keep('seeds', seeds)
     const check = followHost({

@@ -95,12 +95,24 @@ export interface MemberView {
   readonly denied: boolean
   /** End of the probation of a member that answers again after it had failed; null without one. */
   readonly probationUntilWallMs: number | null
+  /** Present during a probation: why the member had failed. */
+  readonly probationReason?: string
+  /** Present while two processes use the member's identity: the `host:port` of each. */
+  readonly sharedBy?: readonly string[]
   /** True when the member fails and returns repeatedly. */
   readonly flapping: boolean
   /** Name of the node where an operator removed the member; null for all others. */
   readonly removedBy: string | null
   /** How this node reaches the member; null for itself. */
   readonly path: PathFinding | null
+}
+
+/** A member that answers again after a failure, and gets no queries yet. It may be this node. */
+export interface ProbationView {
+  readonly name: string
+  readonly local: boolean
+  readonly untilWallMs: number
+  readonly reason: string
 }
 
 export interface PathView {

@@ -6,6 +6,7 @@
 import type { Signal } from './core/alert-book.ts'
 import { ALERT_RULES } from './core/rules.ts'
 import { holdsCopy, isExpected } from '../../mesh/membership/core/members/member-table.ts'
+import type { QuorumCount } from '../../mesh/membership/partitions/core/quorum.ts'
 import type { PartitionStatusView } from '../../mesh/membership/partitions/views.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import { listOfNames, startAdvice, startOrRemoveAdvice } from './advice.ts'
@@ -29,7 +30,24 @@ export interface MeshFacts {
 
 export function meshSignals(facts: MeshFacts): Signal[] {
   const members = facts.members.filter(({ isDispensable }) => isDispensable !== true)
-  return [...groupSignals(facts.members), ...lossSignals({ ...facts, members })]
+  return [
+    ...groupSignals(facts.members),
+    ...facts.members.flatMap(twinSignal),
+    ...lossSignals({ ...facts, members }),
+  ]
+}
+
+function twinSignal({ name, sharedBy }: MemberView): Signal[] {
+  if (sharedBy === undefined) return []
+  return [
+    {
+      rule: 'sharedIdentity',
+      subject: name,
+      node: name,
+      value: 1,
+      detail: `they are at ${sharedBy.join(' and ')}`,
+    },
+  ]
 }
 
 /** Reports nodes that agree through different coordination groups, or some through etcd. */
@@ -83,7 +101,8 @@ export function membersAway({
 }
 
 /** Says how the mesh gets its quorum back. */
-export function quorumAdvice(members: readonly MemberView[]): string {
+export function quorumAdvice(members: readonly MemberView[], count?: QuorumCount): string {
+  if (count !== undefined && count.reachable >= count.needed) return 'Nothing needs to be done.'
   const down = members
     .filter(isExpected)
     .filter(isDown)

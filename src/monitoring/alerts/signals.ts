@@ -2,6 +2,7 @@
  * Computes the values for the alert rules from what a node observes, over windows, so that a single
  * slow ping or busy second raises no alert.
  */
+import { lostQuorumText } from '../../mesh/membership/partitions/count-text.ts'
 import type { Signal } from './core/alert-book.ts'
 import { Ring } from '../../base/core/ring.ts'
 import type { NodeInspection, NodeListener } from '../inspection.ts'
@@ -200,8 +201,8 @@ export class AlertSignals implements NodeListener {
       {
         rule: 'quorum',
         value: quorum.hasQuorum ? 0 : 1,
-        detail: `${quorum.reachable} of ${quorum.known} members are reachable, ${quorum.needed} are needed`,
-        remedy: quorumAdvice(members),
+        detail: quorum.hasQuorum ? '' : lostQuorumText(quorum),
+        remedy: quorumAdvice(members, quorum),
       },
       {
         rule: 'partition',
@@ -209,7 +210,9 @@ export class AlertSignals implements NodeListener {
         detail:
           partition === null
             ? ''
-            : `${partition.away} members are missing${away.length === 0 ? '' : ` (${listOfNames(away.map(({ name }) => name))})`}, ${partition.reachable} are reachable`,
+            : partition.away === 0
+              ? 'all lost members have just come back'
+              : `${partition.away} ${partition.away === 1 ? 'member is' : 'members are'} missing${away.length === 0 ? '' : ` (${listOfNames(away.map(({ name }) => name))})`}, ${partition.reachable} are reachable`,
       },
       {
         rule: 'disk',

@@ -3,6 +3,7 @@
  * `warn` tells operators to look while the node keeps serving. Overload is a warning: the node
  * forwards what it cannot run, and without it the other nodes would have even more work.
  */
+import { lostQuorumText } from '../../mesh/membership/partitions/count-text.ts'
 import { overloadConsequence } from '../../queries/routing/overload-consequence.ts'
 import type { MonitoredStatus } from '../../monitoring/status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
@@ -85,9 +86,9 @@ function stateReasons({ isDraining, status: { state } }: StateFacts): HealthReas
 }
 
 function quorumReasons({ status: { quorum } }: StateFacts): HealthReason[] {
-  const { hasQuorum, reachable, known, needed, policy } = quorum
+  const { hasQuorum, policy } = quorum
   if (hasQuorum) return []
-  const reason = `${reachable} of ${known} members are reachable, ${needed} are needed; the minority policy`
+  const reason = `${lostQuorumText(quorum)}; the minority policy`
   return policy === 'refuse'
     ? [fail('quorum', `${reason} refuses queries`)]
     : [warn('quorum', `${reason} is ${policy}`)]

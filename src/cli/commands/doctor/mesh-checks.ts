@@ -14,6 +14,8 @@ import { counted, listed } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 import { isOnLoopback, pathProblem } from '../../output/path-problem.ts'
 import { LONG_READS_REMEDY, longReadsText } from '../../output/reads-text.ts'
+import { probationText } from '../../output/probation-text.ts'
+import { lostQuorumText } from '../../../mesh/membership/partitions/count-text.ts'
 import { activityText } from '../../output/replication-text.ts'
 import { isUp } from '../../output/state-text.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
@@ -87,10 +89,12 @@ function nodeFindings(
         )
       : fail(
           'mesh',
-          `quorum lost: ${quorum.reachable} of ${quorum.known} members are here, ${quorum.needed} are needed`,
-          quorumAdvice(members),
+          quorum.reachable < quorum.needed
+            ? `quorum lost: ${quorum.reachable} of ${quorum.known} members are here, ${quorum.needed} are needed`
+            : `quorum lost: ${lostQuorumText(quorum)}`,
+          quorumAdvice(members, quorum),
         ),
-    partition === null
+    partition === null || partition.away === 0
       ? null
       : fail(
           'mesh',
@@ -104,6 +108,15 @@ function nodeFindings(
           `this node runs late or misses answers (local health ${localHealth.score} of ${localHealth.max})`,
           'Check its load with rdb top. Give it more CPU or fewer queries.',
         ),
+    ...(status.probations ?? [])
+      .slice(0, listedMax)
+      .map((one) =>
+        warn(
+          'mesh',
+          probationText(one),
+          `It ends by itself unless that happens again. Check the load and the network of ${one.name}.`,
+        ),
+      ),
     overloadFinding(status, members),
     status.nameConflict
       ? warn(

@@ -131,7 +131,8 @@ function notesOf(member: MemberView): string {
     member.flapping ? 'flapping' : null,
     probationUntilWallMs === null
       ? null
-      : `returning, readmitted at ${formatClock(probationUntilWallMs)}`,
+      : `on probation until ${formatClock(probationUntilWallMs)}${member.probationReason === undefined ? '' : `: ${member.probationReason}`}`,
+    member.sharedBy === undefined ? null : `identity shared by ${member.sharedBy.join(' and ')}`,
     removedBy === null ? null : `removed at ${removedBy}`,
     isUp(member) && path !== null ? pathNotes[path] : null,
   ]

@@ -13,6 +13,8 @@ import {
   formatTime,
 } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
+import { probationText } from '../../output/probation-text.ts'
+import { lostQuorumText } from '../../../mesh/membership/partitions/count-text.ts'
 import { activityText } from '../../output/replication-text.ts'
 import { listedDatabases, serverProblems } from '../../output/servers-text.ts'
 import { copyKind, drillMark } from '../../output/state-text.ts'
@@ -66,6 +68,10 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
   return [
     ['Name', `${name}, ${state}${conflict}`],
     ['Members', members.join(', ')],
+    ...(status.probations ?? []).map((one): Field => [
+      'Probation',
+      output.style('yellow', probationText(one)),
+    ]),
     ['Databases', databases.length === 0 ? 'none' : databases.join(', ') + problems.join('')],
     ...status.databases.flatMap(({ handover }) =>
       handover === undefined ? [] : [['Handover', handover] as const],
@@ -132,7 +138,7 @@ function quorumText(
   const count = `${reachable} of ${known} members here, ${needed} needed${members.alive > known ? '; application nodes do not count' : ''}`
   return hasQuorum
     ? `yes, ${count}`
-    : `${output.style('red', 'lost')}, ${count}; this node ${policyTexts[policy]}`
+    : `${output.style('red', 'lost')}, ${reachable < needed ? count : lostQuorumText({ reachable, known, needed })}; this node ${policyTexts[policy]}`
 }
 
 function alertsText({ alerts }: NodeStatusView, output: TextOutput): string {

@@ -39,6 +39,13 @@ export class Inbox {
       counters.gossipPacketsReceived++
     if (isJudging && features.observers)
       for (const report of reports.slice(0, REPORTS_MAX)) this.#handleReport(nowMs, from, report)
+    const hasNote = probe?.kind === 'ping' || probe?.kind === 'ack'
+    if (
+      hasNote &&
+      sender !== undefined &&
+      shared.ownProbation.handleProbe(nowMs, from, packet.probation)
+    )
+      shared.emit({ kind: 'probation' })
     if (probe !== null) this.#handleProbe(nowMs, from, probe, coordinate)
   }
 
@@ -70,7 +77,7 @@ export class Inbox {
   #handleProbe(nowMs: number, from: string, probe: Probe, coordinate: Coordinate | null): void {
     const { shared, outbox, prober, relays, watches } = this.#components
     const { kind, sequence } = probe
-    if (kind === 'ping') outbox.send(from, { kind: 'ack', sequence })
+    if (kind === 'ping') outbox.probe(nowMs, from, { kind: 'ack', sequence })
     else if (kind === 'ping-request') {
       if (shared.isJudging) relays.handlePingRequest(nowMs, from, sequence, probe.target)
       else if (shared.features.nacks) outbox.send(from, { kind: 'nack', sequence })

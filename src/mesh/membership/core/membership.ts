@@ -45,6 +45,7 @@ import type {
   SyncEntry,
   Update,
 } from './types.ts'
+import type { Probation } from './members/own-probation.ts'
 import type { Roles } from './members/roles.ts'
 
 export type RecordPatch = Partial<Omit<MemberRecord, 'peerId' | 'incarnation'>>
@@ -94,6 +95,16 @@ export class Membership {
     const { table, self } = this.#shared
     assert(table.get(self.record.peerId) === undefined, 'a node is not in its own table')
     table.assertInvariants(peerId)
+  }
+
+  /** Null unless a member keeps this node out after a failure. */
+  ownProbation(nowMs: number): Probation | null {
+    return this.#shared.ownProbation.at(nowMs)
+  }
+
+  /** Returns the records of both processes if two have this PeerId; otherwise null. */
+  twinsOf(nowMs: number, peerId: string): readonly MemberRecord[] | null {
+    return this.#shared.twins.of(nowMs, peerId)
   }
 
   /** Says which members are application nodes. */
@@ -279,7 +290,7 @@ export class Membership {
     return this.#finish(nowMs)
   }
 
-  /** Lists the members of an earlier run that the table lacks, as failed, left or removed. */
+  /** Lists the members of an earlier run that the table lacks or has older, as failed, left or removed. */
   restore(nowMs: number, saved: readonly SavedMember[]): MembershipEffect[] {
     if (this.selfState === 'left') return []
     for (const member of saved) this.#components.tableMerge.restore(nowMs, member)

@@ -16,6 +16,8 @@ import type {
   SignedLeave,
   SignedRecord,
 } from './types.ts'
+import { OwnProbation } from './members/own-probation.ts'
+import { Twins } from './members/twins.ts'
 import { Roles } from './members/roles.ts'
 
 /** See membership.ts for the transitions. */
@@ -58,6 +60,8 @@ export class SharedState {
   readonly table = new MemberTable()
   readonly deadlines = new Deadlines<DeadlineName>()
   readonly counters = createCounters()
+  readonly ownProbation = new OwnProbation()
+  readonly twins = new Twins()
   readonly health: LocalHealth
   readonly isolation: IsolationDetector
   phase: Phase = 'created'

@@ -201,6 +201,14 @@ export interface Packet {
   readonly coordinate: Coordinate | null
   /** Members whose connection to the sender has just broken. */
   readonly broken?: readonly string[]
+  /** On pings and acks, while the sender keeps the recipient on probation. */
+  readonly probation?: ProbationNote
+}
+
+export interface ProbationNote {
+  readonly leftMs: number
+  /** The evidence of the failure that it follows. */
+  readonly evidence: Evidence
 }
 
 /** One row of a member table in a push-pull sync. */
@@ -228,6 +236,8 @@ export interface Member {
    * when it is not on probation.
    */
   readonly probationUntilMs: number | null
+  /** Present during a probation: the evidence of the failure that it follows. */
+  readonly probationFor?: Evidence
   /** True if the member fails and returns repeatedly; see flap-damping.ts. */
   readonly flapping: boolean
   /** The node where an operator removed the member, which then counts as left. */
@@ -357,6 +367,8 @@ export type MembershipEffect =
    * the clock went back between two starts.
    */
   | { readonly kind: 'twin'; readonly record: MemberRecord }
+  /** This node's own probation has begun, begun anew, or ended. */
+  | { readonly kind: 'probation' }
 
 /** The state that the server behind a copy reports. */
 export interface ServerReport {

@@ -78,7 +78,7 @@ export const JOINING_OPTION_SPECS = {
     field: 'seedRetryMaxMs',
     form: inRange({ unit: 'ms', min: 1_000, max: HOUR_MS }),
     default: '30s',
-    help: 'Longest pause between attempts to reach the seeds while this node is alone; the first is 500 ms and each one doubles. Seeds with a host name are also tried every 2 s. Lower it to join sooner after an outage.',
+    help: 'Longest pause between attempts to reach the seeds while this node is alone; they begin after a second and double, up to about half of this. Seeds with a host name are also tried every 2 s. Lower it to join sooner after an outage.',
   },
 } as const satisfies OptionSpecs
 

@@ -154,7 +154,7 @@ export class PartitionDriver {
     this.counters.minorityRefusals++
     return new MeshError(
       'ERR_QUORUM_LOST',
-      `${selfName} ${describeCount(quorum.count)}; its minority policy "${policy}" refuses ${policy === 'refuse' ? 'queries' : 'writes'}`,
+      `${selfName} ${quorum.count.reachable < quorum.count.needed ? describeCount(quorum.count) : this.#quorumText}; its minority policy "${policy}" refuses ${policy === 'refuse' ? 'queries' : 'writes'}`,
       { details: { started: 'no', ...quorum.count, policy } },
     )
   }
@@ -177,7 +177,7 @@ export class PartitionDriver {
         atWallMs: Math.round(this.#deps.clock.wallMs()),
         reason:
           kind === 'partition-suspected'
-            ? `${lost} of ${reachable + away} members were lost within ${seconds(effect.withinMs)}; ${reachable} ${reachable === 1 ? 'is' : 'are'} on this side, which has ${this.#deps.quorum.hasQuorum ? 'a' : 'no'} quorum`
+            ? `${lost} of ${reachable + away} members were lost within ${seconds(effect.withinMs)}${away < lost ? `, and ${lost - away} came back` : ''}; ${reachable} ${reachable === 1 ? 'is' : 'are'} on this side, which ${this.#quorumText}`
             : describeEnd(effect),
         partition,
         reachable,
@@ -187,6 +187,12 @@ export class PartitionDriver {
     }
     this.#reportSpreading()
     this.#monitorTimer.rearm()
+  }
+
+  get #quorumText(): string {
+    const { hasQuorum, count } = this.#deps.quorum
+    if (hasQuorum) return 'has a quorum'
+    return count.reachable < count.needed ? 'has no quorum' : 'is regaining its quorum'
   }
 
   #performQuorum(effects: readonly QuorumEffect[]): void {

@@ -69,6 +69,10 @@ export function encodePacket(packet: Packet): Uint8Array {
   if (packet.coordinate !== null) message.coordinate = coordinateToWire(packet.coordinate)
   if (packet.broken !== undefined)
     message.broken = packet.broken.map((peerId) => toWire(publicKeyOfPeerId(peerId)))
+  if (packet.probation !== undefined) {
+    const { leftMs, evidence } = packet.probation
+    message.probation = { leftMs, evidence: evidences.indexOf(evidence) }
+  }
   return wire.Packet.encode(message)
 }
 
@@ -91,7 +95,7 @@ export function decodePacket(
     }),
   )
   if (!message.ok) return message
-  const { probe, load, coordinate } = message.value
+  const { probe, load, coordinate, probation } = message.value
   const updates = updatesFromWire(message.value.updates, verifier)
   if (!updates.ok) return updates
   const readProbe = probe === undefined ? null : probeFromWire(probe)
@@ -113,6 +117,9 @@ export function decodePacket(
       reports,
       coordinate: readCoordinate,
       ...(broken.length > 0 && { broken }),
+      ...(probation && {
+        probation: { leftMs: probation.leftMs, evidence: evidences[probation.evidence] ?? 'probe' },
+      }),
     },
   }
 }

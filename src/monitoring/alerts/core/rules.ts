@@ -250,6 +250,15 @@ const SPECS = {
     remedy:
       'Each group gives out its own leases, so a job may run twice. Keep one of them, as the guide to coordination says under "When voters fail".',
   },
+  sharedIdentity: {
+    ...OUTAGE,
+    forMs: 0,
+    title: 'Shared identity',
+    fired: (node) => `Two processes use the identity of ${node}`,
+    resolved: (node) => `Only one process uses the identity of ${node}`,
+    remedy:
+      'One data folder is a copy of the other, as after cloning a machine. Stop the copy, and delete identity.key from its data folder.',
+  },
   certificate: {
     scope: 'node',
     severity: 'warning',

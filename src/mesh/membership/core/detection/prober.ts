@@ -237,7 +237,7 @@ export class Prober {
     if (evidence !== null) this.#evidenceProbes++
     deadlines.set(`probe:${sequence}`, nowMs + directMs)
     counters.pingsSent++
-    this.#outbox.send(peerId, { kind: 'ping', sequence })
+    this.#outbox.probe(nowMs, peerId, { kind: 'ping', sequence })
   }
 
   /** Ends a probe whose direct ping was lost. */

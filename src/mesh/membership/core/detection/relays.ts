@@ -42,7 +42,7 @@ export class Relays {
     const { selfId, table, counters, features, options, deadlines } = this.#shared
     const target = table.get(targetId)
     if (targetId === selfId) {
-      this.#outbox.send(from, { kind: 'ack', sequence })
+      this.#outbox.probe(nowMs, from, { kind: 'ack', sequence })
     } else if (target === undefined || target.state === 'left' || !this.#hasRoomFor(from)) {
       counters.relaysRefused++
       this.#outbox.send(from, { kind: 'nack', sequence })
@@ -58,7 +58,7 @@ export class Relays {
       // Extension: a helper that knows the round trip need not wait for the longest one.
       const timeoutMs = features.evidence ? ackTimeoutMs(options, target.rtt) : options.ackTimeoutMs
       deadlines.set(`relay:${own}`, nowMs + NACK_AT_SHARE * timeoutMs)
-      this.#outbox.send(targetId, { kind: 'ping', sequence: own })
+      this.#outbox.probe(nowMs, targetId, { kind: 'ping', sequence: own })
     }
   }
 
@@ -70,7 +70,7 @@ export class Relays {
     this.#relays.delete(sequence)
     this.#shared.deadlines.delete(`relay:${sequence}`)
     this.#pings.noteAnswered(nowMs, relay.target, nowMs - relay.startedMs, coordinate)
-    this.#outbox.send(relay.requester, { kind: 'ack', sequence: relay.requestedSequence })
+    this.#outbox.probe(nowMs, relay.requester, { kind: 'ack', sequence: relay.requestedSequence })
     return true
   }
 

@@ -364,7 +364,7 @@ export class Watches {
       watch.sent < Math.max(watch.fastUntil, watch.silentPings(this.#context(nowMs, watch)) + 1)
     watch.nextPingMs = nowMs + (isFast ? fastMs : Math.max(fastMs, options.probeIntervalMs))
     watch.nextCheckMs = Math.min(watch.nextCheckMs, nowMs + timeoutMs)
-    this.#outbox.send(watch.subject.peerId, { kind: 'ping', sequence })
+    this.#outbox.probe(nowMs, watch.subject.peerId, { kind: 'ping', sequence })
   }
 
   #arm({ subject, nextPingMs, nextCheckMs }: Watch): void {

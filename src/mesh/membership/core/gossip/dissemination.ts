@@ -23,6 +23,7 @@ export const KEY_BYTES = 36
 export const REPORT_BYTES = 56
 export const COORDINATE_BYTES = 56
 export const PACKET_OVERHEAD_BYTES = 16
+export const PROBATION_BYTES = 12
 export const PROBE_BYTES = 24
 export const PING_REQUEST_BYTES = 96
 export const LOAD_BYTES = 48

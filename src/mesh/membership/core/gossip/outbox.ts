@@ -18,7 +18,7 @@ import type { Topology } from '../topology.ts'
 import type { Coordinate } from '../../../latency/core/coordinate.ts'
 import type { MemberEntry } from '../members/member-table.ts'
 import type { SharedState } from '../shared-state.ts'
-import type { FailedUpdate, LoadDigest, Probe, Report, Update } from '../types.ts'
+import type { FailedUpdate, LoadDigest, ProbationNote, Probe, Report, Update } from '../types.ts'
 import { Batches } from './batches.ts'
 import {
   BroadcastQueue,
@@ -26,6 +26,7 @@ import {
   LOAD_BYTES,
   PACKET_OVERHEAD_BYTES,
   PING_REQUEST_BYTES,
+  PROBATION_BYTES,
   PROBE_BYTES,
   REPORT_BYTES,
   retransmitLimit,
@@ -159,7 +160,20 @@ export class Outbox {
     this.#followUps.clear()
   }
 
-  send(to: string, probe: Probe | null, reports: readonly Report[] = []): void {
+  /** Sends a ping or an ack, which also tells a member of its probation. */
+  probe(nowMs: number, to: string, probe: Probe): void {
+    const entry = this.#shared.table.get(to)
+    if (entry === undefined || entry.probationUntilMs === null) return this.send(to, probe)
+    const leftMs = Math.max(0, Math.ceil(entry.probationUntilMs - nowMs))
+    this.send(to, probe, [], { leftMs, evidence: entry.failedFor })
+  }
+
+  send(
+    to: string,
+    probe: Probe | null,
+    reports: readonly Report[] = [],
+    probation?: ProbationNote,
+  ): void {
     const { options, table, counters } = this.#shared
     const limit = retransmitLimit(options.retransmitMultiplier, table.active.size + 1)
     const { load } = this
@@ -168,6 +182,7 @@ export class Outbox {
     if (probe !== null) room -= probe.kind === 'ping-request' ? PING_REQUEST_BYTES : PROBE_BYTES
     if (load !== null) room -= LOAD_BYTES
     if (coordinate !== null) room -= COORDINATE_BYTES
+    if (probation !== undefined) room -= PROBATION_BYTES
     const updates: Update[] = []
     for (const update of this.urgentFor(table.get(to))) {
       const bytes = updateBytes(update)
@@ -184,7 +199,7 @@ export class Outbox {
     this.#shared.emit({
       kind: 'send',
       to,
-      packet: { probe, updates, load, reports, coordinate },
+      packet: { probe, updates, load, reports, coordinate, ...(probation && { probation }) },
     })
   }
 

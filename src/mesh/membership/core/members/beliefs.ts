@@ -37,7 +37,7 @@ import {
 import { describeChanges, EVIDENCE_REASONS, REASONS } from './event-reasons.ts'
 import { type Lifecycle, sinceProbeMs } from './lifecycle.ts'
 import { isActive, type MemberEntry } from './member-table.ts'
-import type { OwnRecord } from './own-record.ts'
+import { type OwnRecord, TWIN_INTERVAL_MAX_MS } from './own-record.ts'
 import { type ClaimKind, isIncarnation, judge, type Verdict } from './precedence.ts'
 
 interface BeliefsDeps {
@@ -254,7 +254,8 @@ export class Beliefs {
     // same data folder. Two that run at once would outrank each other for ever, so this answer
     // waits like one to a verdict.
     this.#deps.shared.emit({ kind: 'twin', record })
-    this.#deps.own.appeal(nowMs, record.incarnation)
+    this.#deps.shared.twins.handleNewRun(nowMs, own, record)
+    this.#deps.own.appeal(nowMs, record.incarnation, TWIN_INTERVAL_MAX_MS)
   }
 
   /**
@@ -286,6 +287,7 @@ export class Beliefs {
     deadlines.delete(`suspect:${peerId}`)
     this.#deps.watches.handleRefutation(nowMs, peerId)
     const hasRestarted = signed.record.datagramEpoch !== before.datagramEpoch
+    if (hasRestarted) this.#deps.shared.twins.handleNewRun(nowMs, before, signed.record)
     if (hasRestarted) entry.busyUntilMs = -Infinity
     else if (suspicion !== null) this.#deps.shared.noteBusy(nowMs, entry)
     const isBack =

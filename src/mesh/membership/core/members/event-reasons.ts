@@ -33,10 +33,20 @@ export const REASONS = {
     ),
   flapping: (penalty: number): string =>
     `fails and returns repeatedly (penalty ${penalty.toFixed(1)})`,
-  returning: (awayMs: number, waitMs: number): string =>
-    `answers again after ${seconds(awayMs)}; taken back once it has been well for ${seconds(waitMs)}`,
+  returning: (awayMs: number, waitMs: number, evidence: Evidence): string =>
+    `answers again after ${seconds(awayMs)}, and is on probation because ${probationReason(evidence)}; taken back once it has been well for ${seconds(waitMs)}`,
   changedOnProbation: (changes: string): string => `is still on probation; ${changes}`,
 } as const
+
+const PAST_FAULTS: Readonly<Partial<Record<Evidence, string>>> = {
+  refused: 'its port refused connections',
+  silent: 'its host did not answer',
+  lossy: 'it stalled, or lost many packets',
+}
+
+export function probationReason(evidence: Evidence): string {
+  return PAST_FAULTS[evidence] ?? 'it did not answer for a while'
+}
 
 function withChanges(reason: string, changes: string): string {
   return changes === '' ? reason : `${reason}; ${changes}`

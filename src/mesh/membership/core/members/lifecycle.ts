@@ -9,7 +9,8 @@
  *
  * Probation (extension). A failed member that answers again without a restart had a faulty path or
  * process, and is likely to fail again. Its observers watch it, and it is readmitted only after it
- * was healthy for max(PROBATION_PERIODS_MIN periods, `probationMs`); a new verdict starts over.
+ * was healthy for max(PROBATION_PERIODS_MIN periods, `probationMs`). A new verdict starts that
+ * time over, but does not make it longer: a member that is kept out harms nobody by failing.
  * There is no probation for a member that left, that restarted and is not flapping, that this node
  * knows as failed only from another's table, or that failed during a partition or up to
  * PARTITION_LOOKBACK_MS before it was found. Syncs report a member on probation as alive, since a
@@ -135,7 +136,8 @@ export class Lifecycle {
     const sinceMs = sinceProbeMs(nowMs, entry)
     const confirmedBy = verdict.confirmedBy.slice(0, CONFIRMERS_REPORTED_MAX)
     entry.accusers = [suspectedBy, ...confirmedBy]
-    if (entry.state !== 'failed') entry.awaySinceMs = entry.suspicion?.startedMs ?? nowMs
+    entry.awaySinceMs = entry.suspicion?.startedMs ?? nowMs
+    entry.failedFor = evidence
     entry.cutOff = this.#partitionOpen
     this.#makeTombstone(nowMs, entry, 'failed')
     this.#shared.emitEvent(nowMs, 'member-failed', entry, {
@@ -188,16 +190,16 @@ export class Lifecycle {
     }
     if (entry.probationUntilMs !== null) return false
     const awayMs = nowMs - entry.awaySinceMs
-    const waitMs = Math.max(
+    const waitMs = (entry.probationMs ??= Math.max(
       PROBATION_PERIODS_MIN * options.probeIntervalMs,
       probationMs({ awayMs, penalty: this.#flaps.penalty(nowMs, peerId) }),
-    )
+    ))
     entry.probationUntilMs = nowMs + waitMs
     entry.view = null
     deadlines.set(`probation:${peerId}`, nowMs + waitMs)
     this.#shared.emitEvent(nowMs, 'member-returning', entry, {
       from: peerId,
-      reason: REASONS.returning(awayMs, waitMs),
+      reason: REASONS.returning(awayMs, waitMs, entry.failedFor),
     })
     if (features.observers) this.#watches.start(nowMs, entry, 'probe')
     return false
@@ -297,7 +299,7 @@ export class Lifecycle {
   }
 
   #readmit(nowMs: number, entry: MemberEntry): void {
-    entry.probationUntilMs = null
+    entry.probationUntilMs = entry.probationMs = null
     this.#shared.table.setState(nowMs, entry, 'alive')
     this.#prober.addTarget(entry)
   }

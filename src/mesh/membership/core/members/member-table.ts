@@ -8,6 +8,7 @@ import { randomInteger, type Random } from '../../../../base/core/random.ts'
 import { hashPeerId } from '../detection/observers.ts'
 import type { Suspicion } from '../detection/suspicion.ts'
 import type {
+  Evidence,
   FailedUpdate,
   Member,
   MemberRecord,
@@ -44,6 +45,10 @@ export interface MemberEntry {
   cutOff: boolean
   /** End of the probation after a failure, or null. The state stays failed until then. */
   probationUntilMs: number | null
+  /** The length of its probation, from its first return until it is readmitted. */
+  probationMs: number | null
+  /** The evidence of its last failure. */
+  failedFor: Evidence
   /** True if the member fails and returns repeatedly; see flap-damping.ts. */
   flapping: boolean
   /** Time until which the member counts as busy, after an overload or a refuted suspicion. */
@@ -207,6 +212,8 @@ export class MemberTable {
       awaySinceMs: 0,
       cutOff: false,
       probationUntilMs: null,
+      probationMs: null,
+      failedFor: 'table',
       flapping: false,
       busyUntilMs: -Infinity,
       doubtedUntilMs: -Infinity,
@@ -242,6 +249,7 @@ export class MemberTable {
       stateSinceMs: entry.stateSinceMs,
       suspectedBy: entry.suspicion === null ? entry.accusers : [...entry.suspicion.accusers],
       probationUntilMs: entry.probationUntilMs,
+      ...(entry.probationUntilMs !== null && { probationFor: entry.failedFor }),
       flapping: entry.flapping,
       removedBy: entry.removedBy,
       wasMet: entry.wasMet,

@@ -12,7 +12,9 @@ import type { MemberRecord, SignedLeave, SignedRecord, Update } from '../types.t
 import { INCARNATION_MAX } from './precedence.ts'
 
 export const APPEAL_INTERVAL_MIN_MS = 5_000
-export const APPEAL_INTERVAL_MAX_MS = 120_000
+export const APPEAL_INTERVAL_MAX_MS = 20_000
+/** Each answer to a twin moves all traffic to the other process. */
+export const TWIN_INTERVAL_MAX_MS = 120_000
 /** After this time without a verdict, the next one counts as the first. */
 export const APPEAL_MEMORY_MS = 600_000
 
@@ -29,7 +31,7 @@ export class OwnRecord {
   #appealIntervalMs = APPEAL_INTERVAL_MIN_MS
   #appealedMs = -Infinity
   /** The claimed incarnation that the deadline `appeal` will answer. */
-  #postponedIncarnation = 0
+  #postponed = { incarnation: 0, intervalMsMax: APPEAL_INTERVAL_MAX_MS }
 
   constructor(shared: SharedState, outbox: Outbox, signer: Signer) {
     this.#shared = shared
@@ -65,25 +67,25 @@ export class OwnRecord {
   }
 
   /** Outranks a verdict about this node, now or when the next answer is due. */
-  appeal(nowMs: number, claimedIncarnation: number): void {
+  appeal(nowMs: number, claimedIncarnation: number, intervalMsMax = APPEAL_INTERVAL_MAX_MS): void {
     const isFirst = nowMs - this.#appealedMs > APPEAL_MEMORY_MS
-    const dueMs = this.#appealedMs + this.#appealIntervalMs
+    const dueMs = this.#appealedMs + Math.min(intervalMsMax, this.#appealIntervalMs)
     if (this.#shared.features.probation && !isFirst && dueMs > nowMs) {
-      this.#postponedIncarnation = claimedIncarnation
+      this.#postponed = { incarnation: claimedIncarnation, intervalMsMax }
       this.#shared.deadlines.set('appeal', dueMs)
       return
     }
     this.#appealIntervalMs = isFirst
       ? APPEAL_INTERVAL_MIN_MS
-      : Math.min(APPEAL_INTERVAL_MAX_MS, 2 * this.#appealIntervalMs)
+      : Math.min(intervalMsMax, 2 * this.#appealIntervalMs)
     this.#appealedMs = nowMs
     this.refute(claimedIncarnation)
   }
 
   /** The deadline `appeal` has passed. */
   handleTimeout(nowMs: number): void {
-    if (this.#postponedIncarnation >= this.incarnation)
-      this.appeal(nowMs, this.#postponedIncarnation)
+    const { incarnation, intervalMsMax } = this.#postponed
+    if (incarnation >= this.incarnation) this.appeal(nowMs, incarnation, intervalMsMax)
   }
 
   announceLeave(): void {

@@ -77,11 +77,19 @@ export class TableMerge {
     else if (state === 'failed') this.#suspect(nowMs, peerId, incarnation, from)
   }
 
-  /** Lists a member of an earlier run as failed, left or removed, unless the table knows it. */
+  /** Lists a member of an earlier run as failed, left or removed, unless the table knows more. */
   restore(nowMs: number, { signed, removedBy, leave = null, ageMs }: SavedMember): void {
     const { table, selfId, deadlines } = this.#deps.shared
     const { peerId } = signed.record
-    if (peerId === selfId || table.get(peerId) !== undefined) return
+    const held = table.get(peerId)
+    // A peer that was away for longer may have supplied an older leave or failure.
+    const isOutdated =
+      held !== undefined && isAway(held) && held.incarnation < signed.record.incarnation
+    if (peerId === selfId || (held !== undefined && !isOutdated)) return
+    if (held !== undefined) {
+      table.remove(held)
+      deadlines.delete(`forget:${peerId}`)
+    }
     const state = removedBy === null && leave === null ? 'failed' : 'left'
     this.#addTombstone(nowMs, { signed, state, leave, ageMs }, selfId)
     const entry = table.get(peerId)
@@ -180,6 +188,11 @@ export class TableMerge {
     if (expires) deadlines.set(`forget:${peerId}`, nowMs + (isSilent ? 2 * offeredMs : leftMs))
     this.#deps.shared.version++
   }
+}
+
+/** A member that an operator has removed meanwhile stays removed. */
+function isAway({ state, probationUntilMs, removedBy }: MemberEntry): boolean {
+  return (state === 'left' || state === 'failed') && probationUntilMs === null && removedBy === null
 }
 
 /** Whether another table's tombstone meets one here, which its record must not revive. */

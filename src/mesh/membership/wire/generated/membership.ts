@@ -1670,6 +1670,7 @@ export interface Packet {
   reports: Report[]
   coordinate?: Coordinate
   broken: Uint8Array<ArrayBuffer>[]
+  probation?: Probation
 }
 
 export namespace Packet {
@@ -1716,6 +1717,11 @@ export namespace Packet {
             w.uint32(50)
             w.bytes(value)
           }
+        }
+
+        if (obj.probation != null) {
+          w.uint32(58)
+          Probation.codec().encode(obj.probation, w)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -1780,6 +1786,12 @@ export namespace Packet {
               obj.broken.push(reader.bytes())
               break
             }
+            case 7: {
+              obj.probation = Probation.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.probation
+              } as object)
+              break
+            }
             default: {
               reader.skipType(tag & 7)
               break
@@ -1800,6 +1812,69 @@ export namespace Packet {
 
   export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Packet>): Packet {
     return decodeMessage(buf, Packet.codec(), opts)
+  }
+}
+
+export interface Probation {
+  leftMs: number
+  evidence: number
+}
+
+export namespace Probation {
+  let _codec: Codec<Probation>
+
+  export const codec = (): Codec<Probation> => {
+    if (_codec == null) {
+      _codec = message<Probation>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if ((obj.leftMs != null && obj.leftMs !== 0)) {
+          w.uint32(8)
+          w.uint32(obj.leftMs)
+        }
+
+        if ((obj.evidence != null && obj.evidence !== 0)) {
+          w.uint32(16)
+          w.uint32(obj.evidence)
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          leftMs: 0,
+          evidence: 0
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              obj.leftMs = reader.uint32()
+              break
+            }
+            case 2: {
+              obj.evidence = reader.uint32()
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, function * () {})
+    }
+
+    return _codec
   }
 }
 

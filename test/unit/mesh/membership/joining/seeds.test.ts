@@ -11,6 +11,8 @@ interface World {
   /** The PeerId at each address that answers. */
   readonly listening?: Record<string, string>
   readonly members?: Set<string>
+  /** The PeerId of the member that announces each address. */
+  readonly announced?: Record<string, string>
   readonly names?: Record<string, readonly string[]>
   /** The living ones among `members`. */
   alive?: number
@@ -25,10 +27,10 @@ function setUp(world: World) {
   const synced: string[] = []
   const seeds = new Seeds({
     seeds: world.seeds ?? [],
-    remembered: (world.remembered ?? []).map((peerId) => ({
-      peerId,
-      tcpMultiaddrs: [`at-${peerId}`],
-    })),
+    absent: () =>
+      (world.remembered ?? [])
+        .filter((peerId) => !members.has(peerId))
+        .map((peerId) => ({ peerId, addresses: [`at-${peerId}`], absentMs: 0 })),
     target: null,
     retryMsMax: 30_000,
     selfPeerId: 'self',
@@ -53,7 +55,8 @@ function setUp(world: World) {
       return Promise.resolve(true)
     },
     aliveCount: () => world.alive ?? members.size,
-    isMember: (peerId) => members.has(peerId),
+    memberAt: (address) => world.announced?.[address],
+    runOf: (peerId) => (members.has(peerId) ? 'run' : null),
   })
   const pass = async (ms: number): Promise<void> => {
     for (let left = ms; left > 0; left -= 100) {
@@ -68,7 +71,7 @@ describe('a node that joins', () => {
   it('dials all seeds and remembered members', async () => {
     const { seeds, dialled, synced } = setUp({
       seeds: ['s1', 's2'],
-      remembered: ['a', 'self', 'b'],
+      remembered: ['a', 'b'],
       listening: { s2: 'two', 'at-b': 'b' },
     })
     await seeds.join()
@@ -82,7 +85,7 @@ describe('a node that joins', () => {
     const clock = new VirtualClock()
     const seeds = new Seeds({
       seeds: ['slow', 'quick'],
-      remembered: [],
+      absent: () => [],
       target: null,
       retryMsMax: 1_000,
       selfPeerId: 'self',
@@ -93,16 +96,18 @@ describe('a node that joins', () => {
       sync: () => Promise.resolve(true),
       resolve: () => Promise.resolve([]),
       aliveCount: () => 1,
-      isMember: () => true,
+      memberAt: () => undefined,
+      runOf: () => 'run',
     })
     await seeds.join()
     expect(seeds.counters.doorsAnswered).toBe(1)
   })
 
   it('finishes joining at once without any address', async () => {
-    const { seeds, clock, dialled } = setUp({})
+    const { seeds, log, dialled, pass } = setUp({})
     await seeds.join()
-    expect([dialled, clock.pending]).toEqual([[], 0])
+    await pass(60_000)
+    expect([dialled, log.lines]).toEqual([[], []])
   })
 
   it('does not count its own address as a seed', async () => {
@@ -113,15 +118,15 @@ describe('a node that joins', () => {
 })
 
 describe('a node that is alone', () => {
-  it('retries with growing pauses of up to 30 s plus a quarter', async () => {
-    const { seeds, dialledAtMs, pass } = setUp({ seeds: ['s1'] })
+  it('retries with growing pauses of under 20 s, and warns every other time', async () => {
+    const { seeds, dialledAtMs, pass, log } = setUp({ seeds: ['s1'] })
     await seeds.join()
     await pass(300_000)
     const pauses = dialledAtMs.slice(1).map((atMs, index) => atMs - (dialledAtMs[index] ?? 0))
     expect(pauses[0]).toBeLessThan(1_300)
-    expect(Math.max(...pauses)).toBeLessThanOrEqual(37_500)
-    expect(dialledAtMs.length).toBeGreaterThan(12)
-    expect(dialledAtMs.length).toBeLessThan(22)
+    expect(Math.max(...pauses)).toBeLessThan(20_000)
+    expect(dialledAtMs.length).toBeLessThan(30)
+    expect(log.lines.filter((line) => /^warn no seed/.test(line)).length).toBeLessThan(17)
   })
 
   it('dials at most eight remembered members at a time, and all in turn', async () => {
@@ -155,7 +160,7 @@ describe('a node that is alone', () => {
     await pass(10_000)
     world.alive = 0
     await pass(3_000)
-    expect(dialled).toEqual(['s1', 's1'])
+    expect(dialled.length).toBeGreaterThan(1)
   })
 
   it('joins a seed that starts later', async () => {
@@ -181,7 +186,7 @@ describe('a node that is alone', () => {
 })
 
 describe('a node with peers', () => {
-  it('rarely dials seeds that are no known member, one at a time', async () => {
+  it('dials every address that leads to no member, in each round', async () => {
     const world: World = {
       seeds: ['dark', 's1'],
       remembered: ['gone', 'known'],
@@ -192,11 +197,10 @@ describe('a node with peers', () => {
     const { seeds, dialled, dialledAtMs, pass } = setUp(world)
     await seeds.join()
     dialled.length = dialledAtMs.length = 0
-    // Ten members, 30 s: each of them every five minutes, give or take a quarter.
-    await pass(1_500_000)
+    await pass(150_000)
     expect([...new Set(dialled)].sort()).toEqual(['at-gone', 'dark'])
-    expect(dialled.length).toBeGreaterThanOrEqual(4)
-    expect(dialled.length).toBeLessThanOrEqual(6)
+    expect(dialled.length).toBeGreaterThanOrEqual(18)
+    expect(dialled.length).toBeLessThanOrEqual(24)
   })
 
   it('merges with a group that started separately', async () => {
@@ -270,6 +274,25 @@ describe('a seed with a host name', () => {
     await pass(200_000)
     expect(dialled.length).toBeGreaterThan(2)
   })
+
+  it.each(['dns:mesh:7400', 'mesh:7400', '/dns4/mesh/tcp/7400'])(
+    '%s is dialled again only when it names an address of no member',
+    async (seed) => {
+      const names = { mesh: ['10.0.0.1'] }
+      const { seeds, dialled, pass } = setUp({
+        seeds: [seed],
+        names,
+        announced: { '10.0.0.1:7400': 'one' },
+        alive: 1,
+      })
+      await seeds.join()
+      await pass(200_000)
+      expect(dialled).toHaveLength(1)
+      names.mesh = ['10.0.0.2']
+      await pass(20_000)
+      expect(dialled.length).toBeGreaterThan(1)
+    },
+  )
 
   it('is logged when it has no address and the node is alone', async () => {
     const { seeds, log } = setUp({ seeds: ['dns:nowhere:7400'] })

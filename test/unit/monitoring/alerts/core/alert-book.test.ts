@@ -203,6 +203,7 @@ describe('the rules', () => {
       ['voterDown', 0, 5, 'warning'],
       ['memberStopped', 0, 15, 'warning'],
       ['coordinationGroups', 0, 1 / 6, 'critical'],
+      ['sharedIdentity', 0, 0, 'critical'],
       ['certificate', 0, 0, 'warning'],
       ['followerStuck', 0, 1, 'critical'],
       ['followerLag', 60_000, 5, 'warning'],

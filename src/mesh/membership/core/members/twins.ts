@@ -1,0 +1,41 @@
+/**
+ * Notices two processes with one identity, as after cloning a machine. Each outranks the other's
+ * record in turn, so the member's run changes back and forth. A restart never brings a run back.
+ */
+import { RecentMap } from '../../../../base/core/recent-map.ts'
+import type { MemberRecord } from '../types.ts'
+
+/** A single return may be an old record of a run whose clock was ahead. */
+const RETURNS_MIN = 2
+/** Twins outrank each other at least every two minutes (own-record.ts). */
+const FORGET_MS = 300_000
+const MEMBERS_MAX = 1_024
+
+interface Runs {
+  /** The latest records of the last two runs, the present one first. */
+  readonly records: readonly [MemberRecord, MemberRecord]
+  readonly returns: number
+  readonly atMs: number
+}
+
+export class Twins {
+  readonly #runs = new RecentMap<string, Runs>(MEMBERS_MAX)
+
+  /** A record of another run has outranked the one that was held. */
+  handleNewRun(nowMs: number, held: MemberRecord, next: MemberRecord): void {
+    const known = this.#runs.get(next.peerId)
+    const earlier = known?.records.find(({ datagramEpoch }) => datagramEpoch === next.datagramEpoch)
+    if (earlier !== undefined && earlier.incarnation >= next.incarnation) return
+    // This node holds its own record throughout, so each return of its twin stands for two.
+    const step = earlier === known?.records[0] ? RETURNS_MIN : 1
+    const returns = known === undefined || earlier === undefined ? 0 : known.returns + step
+    this.#runs.set(next.peerId, { records: [next, held], returns, atMs: nowMs })
+  }
+
+  /** Returns the records of both processes while a member has a twin; otherwise null. */
+  of(nowMs: number, peerId: string): readonly MemberRecord[] | null {
+    const runs = this.#runs.get(peerId)
+    const isCurrent = runs !== undefined && nowMs - runs.atMs < FORGET_MS
+    return isCurrent && runs.returns >= RETURNS_MIN ? runs.records : null
+  }
+}
