@@ -43,6 +43,7 @@ try {
     smoke: ['a short form of kill and join', membership('smoke')],
     deployed: ['nodes with the documented configuration fail', membership('deployed')],
     large: ['100 nodes', lab('./large/main.ts')],
+    restarts: ['hosts restart in overlapping turns', lab('./restarts.ts')],
     visitors: ['application nodes come and go', lab('./visitors/main.ts')],
     elect: ['leaders of the coordination group fail, beside etcd', lab('./elect/main.ts')],
     hosts: ['hosts reboot, upgrade and restore', lab('./hosts/main.ts')],

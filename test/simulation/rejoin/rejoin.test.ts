@@ -67,19 +67,26 @@ it('application nodes that have come and gone cost few dials, and push out no ot
 it('stalls during a probation do not make it longer, and the node knows of it', async () => {
   const { world, nodes } = await startMesh(3)
   const [first, , stalling] = nodes as [Process, Process, Process]
-  for (let stall = 0; stall < 4; stall++) {
-    stalling.stalledUntilMs = world.clock.nowMs() + 14_000
-    await world.pass(14_000 + 10_000)
-  }
-  await world.pass(12_000)
   const { peerId } = stalling.folder
-  const untilMs = first.machine.member(peerId)?.probationUntilMs ?? NaN
-  expect(untilMs - world.clock.nowMs()).toBeLessThanOrEqual(30_000)
+  const endOfProbation = () => first.machine.member(peerId)?.probationUntilMs ?? null
+  const lengthsMs = []
+  for (let stall = 0; stall < 4; stall++) {
+    stalling.stalledUntilMs = world.clock.nowMs() + 20_000
+    // The whole host stands still, so that the observers are sure.
+    world.dark.add(stalling.address)
+    await world.pass(20_000)
+    world.dark.delete(stalling.address)
+    expect(endOfProbation()).toBeNull()
+    for (let ms = 0; ms < 10_000 && endOfProbation() === null; ms += 100) await world.pass(100)
+    lengthsMs.push(endOfProbation()! - world.clock.nowMs())
+    await world.pass(8_000)
+  }
+  expect(lengthsMs).toEqual(Array(4).fill(expect.closeTo(lengthsMs[0]!, -3)))
   expect(stalling.machine.ownProbation(world.clock.nowMs())).toMatchObject({
-    untilMs: expect.closeTo(untilMs, -3),
+    untilMs: expect.closeTo(endOfProbation()!, -3),
     by: expect.arrayContaining([first.folder.peerId]),
   })
-  await world.pass(32_000)
+  await world.pass(lengthsMs[0]!)
   expect(first.machine.stateOf(peerId)).toBe('alive')
   expect(stalling.machine.ownProbation(world.clock.nowMs())).toBeNull()
 })

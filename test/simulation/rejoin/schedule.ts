@@ -3,8 +3,6 @@ import { randomInteger } from '../../../src/base/core/random.ts'
 import { World, type Folder, type Process } from './world.ts'
 
 const MEET_WITHIN_MS = 30_000
-/** The longest probation of a member that has stalled a few times. */
-const PROBATION_MS = 75_000
 
 interface Machine {
   folder: Folder
@@ -79,10 +77,13 @@ export async function runSchedule(seed: number): Promise<string | null> {
           ),
       ),
     )
-  for (const [holds, withinMs] of [
-    [hasMet, MEET_WITHIN_MS],
-    [takesIn, PROBATION_MS],
-  ] as const) {
+  const lastProbationMs = () => {
+    const members = running.flatMap(({ machine }) => machine.members())
+    return Math.max(0, ...members.map((one) => (one.probationUntilMs ?? 0) - clock.nowMs()))
+  }
+  // A member that has stalled is on probation first, which must end at the time that was announced.
+  for (const holds of [hasMet, takesIn]) {
+    const withinMs = holds === hasMet ? MEET_WITHIN_MS : lastProbationMs() + 1_000
     for (let ms = 0; ms < withinMs && apart(holds).length > 0; ms += 1_000) await world.pass(1_000)
     world.faults.push(...apart(holds).map((text) => `after ${withinMs} ms: ${text}`))
     if (world.faults.length > 0) return [...story, ...world.faults].join('\n')

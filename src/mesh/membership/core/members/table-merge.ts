@@ -78,18 +78,21 @@ export class TableMerge {
   }
 
   /** Lists a member of an earlier run as failed, left or removed, unless the table knows more. */
-  restore(nowMs: number, { signed, removedBy, leave = null, ageMs }: SavedMember): void {
+  restore(nowMs: number, { signed, removedBy, leave: savedLeave, ageMs }: SavedMember): void {
     const { table, selfId, deadlines } = this.#deps.shared
-    const { peerId } = signed.record
+    const { peerId, incarnation } = signed.record
     const held = table.get(peerId)
     // A peer that was away for longer may have supplied an older leave or failure.
     const isOutdated =
-      held !== undefined && isAway(held) && held.incarnation < signed.record.incarnation
+      held !== undefined && isAway(held) && held.signed.record.incarnation < incarnation
     if (peerId === selfId || (held !== undefined && !isOutdated)) return
     if (held !== undefined) {
       table.remove(held)
       deadlines.delete(`forget:${peerId}`)
     }
+    const heldLeave = held?.leave ?? null
+    const leave =
+      heldLeave && heldLeave.incarnation >= incarnation ? heldLeave : (savedLeave ?? null)
     const state = removedBy === null && leave === null ? 'failed' : 'left'
     this.#addTombstone(nowMs, { signed, state, leave, ageMs }, selfId)
     const entry = table.get(peerId)

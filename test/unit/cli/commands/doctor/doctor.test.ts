@@ -398,8 +398,8 @@ describe('doctor: mesh', () => {
     ],
     [
       'a lost quorum',
-      { status: { ...status, quorum: { ...status.quorum, hasQuorum: false } } },
-      'fail mesh: quorum lost: 3 of 3 members are here, 2 are needed',
+      { status: { ...status, quorum: { ...status.quorum, reachable: 1, hasQuorum: false } } },
+      'fail mesh: quorum lost: 1 of 3 members are here, 2 are needed',
     ],
     [
       'another version of the node',

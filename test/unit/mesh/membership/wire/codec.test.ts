@@ -312,6 +312,12 @@ describe('packets', () => {
     })
   })
 
+  it("carry the note of the recipient's probation", () => {
+    const probation = { leftMs: 30_000, evidence: 'silent' } as const
+    const bytes = encodePacket({ ...empty, probe: { kind: 'ping', sequence: 1 }, probation })
+    expect(decodePacket(bytes, verifier)).toMatchObject({ ok: true, value: { probation } })
+  })
+
   it('are not encoded with NaN', () => {
     expect(() => encodePacket({ ...empty, probe: { kind: 'ping', sequence: 1.5 } })).toThrow(
       RangeError,
