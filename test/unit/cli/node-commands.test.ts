@@ -240,7 +240,7 @@ describe('members', () => {
       member('c', { path: 'stream-only', denied: true }),
     ]
     const { stdout } = await new FakeProcess({ control: () => odd }).run('members')
-    expect(stdout).toContain('│ flapping; returning, readmitted at 12:00:40 │')
+    expect(stdout).toContain('│ flapping; on probation until 12:00:40 │')
     expect(stdout).toMatch(/│ removed at local1 +│/)
     expect(stdout).toMatch(/│ denied here; no UDP +│/)
   })

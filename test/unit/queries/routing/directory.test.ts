@@ -80,6 +80,7 @@ function setUp({
     members: () => [member],
     member: () => member,
     paths: () => [],
+    ownProbation: () => null,
   } as unknown as Membership
   const engines = new Map(
     offers(role).map(({ name }) => [
