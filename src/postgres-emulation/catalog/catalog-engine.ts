@@ -223,7 +223,7 @@ export class CatalogEngine {
 
   /** Lists the database's objects; empty for an engine without DuckDB's `duckdb_…()` functions. */
   async #list(query: string): Promise<ListedObjects> {
-    const request = toRequest(query, { database: this.#database })
+    const request = { ...toRequest(query, { database: this.#database }), isOfNode: true } as const
     try {
       return await textRows(await this.#inspection.query(request, new AbortController().signal))
     } catch (error) {

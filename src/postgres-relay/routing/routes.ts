@@ -442,7 +442,11 @@ export class Routes {
     const servers = this.#lender
     if (inspection.engineOf(database)?.role === 'replica')
       try {
-        return await servers.take({ ...request, hints: { ...request.hints, localOnly: true } })
+        const own = await servers.take({ ...request, hints: { ...request.hints, localOnly: true } })
+        // That hint is the node's, so the client gets no advice to leave it out.
+        return own.stay === 'hint' && !namesPlace(request.hints)
+          ? { ...own, stay: 'has-room' }
+          : own
       } catch (error) {
         if (!(error instanceof MeshError) || request.signal.aborted) throw error
       }

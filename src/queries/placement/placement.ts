@@ -85,7 +85,7 @@ export class Placement {
   /** Places a read of this node's client by the balance of reads, and learns from its answer. */
   async #placeRead(placed: PlacedRequest): Promise<QueryResponse> {
     const { balance, readTimes, readShares, databases, clock } = this.#deps
-    const { database, access, sql } = placed.request
+    const { database, access, sql, isOfNode } = placed.request
     const costMs = readTimes?.costMsOf(database, () => [sql])
     const startedMs = clock.nowMs()
     const read = { costMs, claim: new Claim(), sentMs: startedMs, isLong: false }
@@ -100,7 +100,7 @@ export class Placement {
       // A statement that no parser here knew may have written at the primary.
       if (access === 'read' || !databases.get(database).isPrimaryAt(peerId)) {
         const stay = read.isLong ? 'long-read' : read.claim.stayAt(peerId)
-        readShares?.count(database, peerId, stay)
+        if (isOfNode !== true) readShares?.count(database, peerId, stay)
         placed.watch?.handleStay?.(stay)
       }
       return read.isLong

@@ -35,14 +35,12 @@ export async function refusalError(
     blameCopies.has(code) && !localOnly && request.visited.length === 0 && isLast
       ? await unreadyReasons(deps, request)
       : []
-  const why = [...(own === null ? [] : [own.message]), ...elsewhere].map((text) => `. ${text}`)
   const suggestion =
     code === 'ERR_DATABASE_UNKNOWN' ? didYouMean(database, deps.databases.names()) : ''
-  if (among !== undefined && among.reason !== null) why.push(`. ${among.reason}`)
-  const message = why.reduce(
-    (all, next) => all.replace(/\.$/, '') + next,
-    explanation.reason + suggestion,
-  )
+  // What the copies say comes first: the router knows only that they are not ready.
+  const message = [own?.message, ...elsewhere, explanation.reason + suggestion, among?.reason]
+    .filter((sentence) => typeof sentence === 'string')
+    .reduce((all, next) => `${all.replace(/\.$/, '')}. ${next}`)
   return new MeshError(code, message, {
     ...(nextStep === undefined ? {} : { nextStep }),
     ...(own === null ? {} : { nextStep: own.nextStep }),

@@ -68,6 +68,8 @@ export interface QueryRequest {
   readonly lockTimeoutMs?: number | undefined
   /** The same object for all queries of one PostgreSQL client. It does not leave the node. */
   readonly connection?: object
+  /** The node asks this for itself, so it is no read of a client. It does not leave the node. */
+  readonly isOfNode?: true
   /** Called when the server finds that the statement writes, although it looks like a read. */
   readonly onWrite?: () => void
   /**

@@ -130,6 +130,20 @@ function shown({ sql, warnings, typed }: StatementPlan) {
   return { sql, warnings, typed: typed && { ...typed, rebind: null } }
 }
 
+it("counts a client's read once, whatever the node asks to plan it", async () => {
+  const reads = async () =>
+    (
+      await callControlOnce(
+        { dataDir: join(folder, 'data') },
+        { method: 'nodes', database: 'shop' },
+      )
+    ).reads?.total ?? 0
+  await clients[0]!.query('CREATE TABLE counted (id int)')
+  const before = await reads()
+  await clients[0]!.query('SELECT id + 1 FROM counted')
+  expect(await reads()).toBe(before + 1)
+})
+
 it('warns of a negative position, also after a positive one', async () => {
   const notices: unknown[] = []
   const listener = ({ message }: { message?: string | undefined }) => notices.push(message)

@@ -51,8 +51,8 @@ type WorkOf<Kind extends Work['kind']> = Extract<Work, { readonly kind: Kind }>
 const CHANGES_TABLES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 'COMMENT'])
 
 interface RunOptions {
-  /** Wraps the statement, for example to describe it instead. */
-  readonly ask?: (sql: string) => string
+  /** Describes the statement instead of running it. */
+  readonly describes?: boolean
   /** The client's text with the hints, if the statement was derived from it. */
   readonly hinted?: string
   /** Replaces `statement_timeout`. */
@@ -262,7 +262,7 @@ export class MeshWork {
         ...this.#settings.hintsOf(hinted),
         ...decodeHints(findHintComments(hinted).texts.join()),
       }
-      const request = this.#requests.create(question, parameters)
+      const request = ofNode(this.#requests.create(question, parameters))
       if (!isChange || this.#transaction !== null) return this.#dispatch(request, hints, {}, signal)
       const ask = (route: Partial<RouteHints>): Promise<QueryResponse> =>
         this.#dispatch({ ...request, access: 'write' }, route, {}, signal)
@@ -286,7 +286,7 @@ export class MeshWork {
 
   #describe({ sql, typeIds = [] }: WorkOf<'describe'>): Promise<Description> {
     return this.#withPlan({ sql, values: null, typeIds }, async (plan, signal) => {
-      const response = await this.#runPlan(sql, plan, [], signal, { ask: toDescription })
+      const response = await this.#runPlan(sql, plan, [], signal, { describes: true })
       const { parameters, columns } = decodeDescription(response)
       await readToEnd(response.batches)
       return {
@@ -488,7 +488,7 @@ export class MeshWork {
   #readOwn(sql: string): Promise<ListedObjects> | null {
     if (this.#schema?.hasChangedTables === true) return this.#read(sql)
     if (this.#temporary.schema === undefined) return null
-    const request = { ...this.#requests.create(sql, []), hints: this.#lockHints }
+    const request = { ...ofNode(this.#requests.create(sql, [])), hints: this.#lockHints }
     return this.#requests.send(request, this.#signal).then(textRows)
   }
 
@@ -555,11 +555,12 @@ export class MeshWork {
     plan: StatementPlan,
     values: readonly QueryValue[],
     signal: AbortSignal,
-    { ask = (asked) => asked, hinted = sql, timeoutMs }: RunOptions = {},
+    { describes = false, hinted = sql, timeoutMs }: RunOptions = {},
   ): Promise<QueryResponse> {
     if (this.#locks.hasLocks) await this.#locks.confirm(signal)
     const verb = firstWord(sql, 'duckdb')
     const resolved = plan.resolved?.sql ?? sql
+    const ask = (text: string): string => (describes ? toDescription(text) : text)
     const changesTables = CHANGES_TABLES.has(verb)
     if (changesTables) this.#schema?.handleChange()
     else if (verb !== 'SELECT') await this.#schema?.beforeWrite(resolved)
@@ -571,13 +572,10 @@ export class MeshWork {
       const text = isMarked ? `${plan.sql}\n${SERIALIZABLE_MARK}` : plan.sql
       const hints = { ...this.#lockHints, ...this.#settings.hintsOf(hinted) }
       const strict = this.#settings.strictHintOf(hinted)
-      const dispatch = (mark: string): Promise<QueryResponse> =>
-        this.#dispatch(
-          this.#requests.create(ask(text + mark), parameters, timeoutMs),
-          hints,
-          strict,
-          signal,
-        )
+      const dispatch = (mark: string): Promise<QueryResponse> => {
+        const request = this.#requests.create(ask(text + mark), parameters, timeoutMs)
+        return this.#dispatch(describes ? ofNode(request) : request, hints, strict, signal)
+      }
       return await (this.#schema?.send(dispatch) ?? dispatch(''))
     } catch (error) {
       throw errorOfPlan(await this.#withKeyName(error, resolved), plan)
@@ -650,4 +648,8 @@ function withCharTypes(columns: readonly RowColumn[], { typed }: StatementPlan):
     const { type, modifier } = declaredType({ type: 'VARCHAR', declared }, () => undefined)
     return { ...column, typeId: type.id, typeModifier: modifier }
   })
+}
+
+function ofNode(request: QueryRequest): QueryRequest {
+  return { ...request, isOfNode: true }
 }

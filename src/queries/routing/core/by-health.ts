@@ -296,7 +296,7 @@ function refusalOf(
   return servedElsewhere
     ? {
         code: 'ERR_NO_HEALTHY_PEER',
-        reason: `${reason}; the nodes with the other copies are down, unhealthy or not ready`,
+        reason: `${reason}; no other copy is reachable, healthy and ready`,
       }
     : { code: 'ERR_NOT_SERVING', reason: `${reason}; no other node serves ${database}` }
 }

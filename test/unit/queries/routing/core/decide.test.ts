@@ -334,7 +334,7 @@ describe('explanation', () => {
     [
       'nobody healthy',
       ask(absent, [{ ...near, ready: false }]),
-      'Local node does not serve users; the nodes with the other copies are down, unhealthy or not ready',
+      'Local node does not serve users; no other copy is reachable, healthy and ready',
     ],
     [
       'draining',
