@@ -68,10 +68,13 @@ export function createGossipService(): (components: GossipSubComponents) => Goss
     allowedTopics: Object.values(GOSSIP_TOPICS),
     // Without a cheap message id, each duplicate costs a signature check of 320 µs.
     fastMsgIdFn: fastMessageId,
-    // The default score greylists more than about ten nodes that share an address.
     scoreParams: {
+      // The default score greylists more than about ten nodes that share an address.
       IPColocationFactorWeight: 0,
       decayInterval: upkeepMs,
+      // A restarted node has forgotten its peers' backoffs. By default its grafts then score -160,
+      // and those peers drop its gossip.
+      behaviourPenaltyWeight: 0,
       behaviourPenaltyDecay: 0.01,
     },
     // An RPC may hold many messages; the validator checks the size of each.

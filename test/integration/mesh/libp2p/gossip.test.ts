@@ -3,7 +3,7 @@ import { identify } from '@libp2p/identify'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import type { Mesh } from '../../../../src/mesh/transport/libp2p/mesh.ts'
 import {
   createGossipService,
@@ -155,6 +155,45 @@ describe('gossip', () => {
     } finally {
       await node.stop()
     }
+  })
+
+  it('hears a peer that has forgotten the backoff of a prune in a restart', async () => {
+    /** Parts of gossipsub that its interface leaves out. */
+    interface Internals {
+      addBackoff(peerId: string, topic: string): void
+      heartbeat(): Promise<void>
+      getScore(peerId: string): number
+      readonly backoff: Map<string, unknown>
+      readonly score: { readonly scoreCache: Map<string, unknown> }
+    }
+    const topics = Object.values(GOSSIP_TOPICS)
+    const open = async () => {
+      const node = await createLibp2p({
+        addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
+        transports: [tcp()],
+        connectionEncrypters: [noise()],
+        streamMuxers: [yamux()],
+        services: { identify: identify(), gossip: createGossipService() },
+      })
+      onTestFinished(() => node.stop())
+      const { gossip } = node.services
+      for (const topic of topics) gossip.subscribe(topic)
+      return { node, gossip, inner: gossip as unknown as Internals }
+    }
+    const [stayed, restarted] = await Promise.all([open(), open()])
+    const peerId = restarted.node.peerId.toString()
+    for (const topic of topics) stayed.inner.addBackoff(peerId, topic)
+    await restarted.node.dial(stayed.node.getMultiaddrs())
+    await until(() => topics.every((topic) => restarted.gossip.getSubscribers(topic).length === 1))
+    await restarted.inner.heartbeat()
+    // The peer has answered both grafts with a prune.
+    await until(() => restarted.inner.backoff.size === 2)
+    // A cached score expires at some time within a heartbeat.
+    stayed.inner.score.scoreCache.clear()
+    expect(stayed.inner.getScore(peerId)).toBe(0)
+    const heard = new Promise((resolve) => stayed.gossip.addEventListener('message', resolve))
+    await restarted.gossip.publish(GOSSIP_TOPICS.load, Buffer.from('back'))
+    await heard
   })
 
   it('reports that the mesh is stopped', async () => {
