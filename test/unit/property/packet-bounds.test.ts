@@ -9,15 +9,21 @@ import {
   LOAD_BYTES,
   PACKET_OVERHEAD_BYTES,
   PING_REQUEST_BYTES,
+  PROBE_BYTES,
   REPORT_BYTES,
   updateBytes as boundOf,
 } from '../../../src/mesh/membership/core/gossip/dissemination.ts'
 import type { Update } from '../../../src/mesh/membership/core/types.ts'
 import {
+  encodePacket,
   packetOverheadBytesMax,
   reportBytes,
   updateBytes,
 } from '../../../src/mesh/membership/wire/codec.ts'
+import {
+  payloadBytesMax,
+  unfragmentedPayloadBytes,
+} from '../../../src/mesh/transport/udp/datagram-header.ts'
 import { createTestRecord, createTestSigner } from '../../support/member-records.ts'
 
 const signer = await createTestSigner(5)
@@ -82,6 +88,33 @@ describe('what the membership machine reserves', () => {
       ),
       { numRuns: 60 },
     )
+  })
+
+  it('leaves a full packet within the MTU of WireGuard', () => {
+    const { peerId } = signer
+    const incarnation = Number.MAX_SAFE_INTEGER
+    const claim = { peerId, incarnation, from: peerId, evidence: 'operator' as const }
+    const verdict = { suspectedBy: peerId, probeMs: 2 ** 31, suspicionMs: 2 ** 31 }
+    const signed = signer.signRecord(createTestRecord(peerId))
+    const record = (bytes: number): Update => ({
+      kind: 'record',
+      signed: { ...signed, envelope: new Uint8Array(bytes) },
+    })
+    const fillers: Update[] = [
+      record(200),
+      { kind: 'left', leave: signer.signLeave(incarnation) },
+      { ...claim, kind: 'suspect' },
+      { ...claim, ...verdict, kind: 'failed', confirmedBy: [] },
+      { ...claim, ...verdict, kind: 'failed', confirmedBy: [peerId, peerId, peerId, peerId] },
+    ]
+    const sizes = [null, { kind: 'ping', sequence: 2 ** 32 - 1 } as const].flatMap((probe) => {
+      const room = payloadBytesMax - PACKET_OVERHEAD_BYTES - (probe === null ? 0 : PROBE_BYTES)
+      return [record(room - boundOf(record(0))), ...fillers].map((update) => {
+        const updates = new Array<Update>(Math.floor(room / boundOf(update))).fill(update)
+        return encodePacket({ probe, updates, load: null, reports: [], coordinate: null }).length
+      })
+    })
+    expect(Math.max(...sizes)).toBeLessThanOrEqual(unfragmentedPayloadBytes)
   })
 
   it('suffices for probe, load and coordinate together', () => {

@@ -1,6 +1,10 @@
-/** Finds a path that carries small datagrams and drops full ones, with pings of both sizes. */
+/**
+ * Finds a path that carries small datagrams and drops full ones, with pings of both sizes. A full
+ * packet stays below `unfragmentedPayloadBytes`, since the outbox reserves more than it uses.
+ */
 import { type Clock, pause } from '../../../base/time/clock.ts'
 import type { Datagrams } from '../../transport/datagrams.ts'
+import { unfragmentedPayloadBytes } from '../../transport/udp/datagram-header.ts'
 import { encodePacket, padPacket } from '../wire/codec.ts'
 
 const rounds = 12
@@ -9,14 +13,14 @@ const roundMs = 125
 const smallAcksMin = 8
 
 export class LargeDatagrams {
-  readonly #datagrams: Pick<Datagrams, 'send' | 'payloadBytesMax'>
+  readonly #datagrams: Pick<Datagrams, 'send'>
   readonly #clock: Clock
   /** Acks by sequence number, for the checks in progress. */
   readonly #acks = new Map<number, number>()
   /** Starts above the 32-bit numbers of the failure detector, which thus ignores the acks. */
   #sequence = 2 ** 32
 
-  constructor(datagrams: Pick<Datagrams, 'send' | 'payloadBytesMax'>, clock: Clock) {
+  constructor(datagrams: Pick<Datagrams, 'send'>, clock: Clock) {
     this.#datagrams = datagrams
     this.#clock = clock
   }
@@ -31,7 +35,7 @@ export class LargeDatagrams {
     this.#acks.set(large, 0).set(small, 0)
     try {
       for (let round = 0; round < rounds; round++) {
-        this.#datagrams.send(peerId, padPacket(ping(large), this.#datagrams.payloadBytesMax))
+        this.#datagrams.send(peerId, padPacket(ping(large), unfragmentedPayloadBytes))
         this.#datagrams.send(peerId, ping(small))
         await pause(this.#clock, roundMs)
         if (this.#acks.get(large) !== 0) return false

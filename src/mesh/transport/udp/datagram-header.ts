@@ -22,6 +22,8 @@ export const sealBytes = 16
 export const guardBytes = 4
 /** Maximum size of the payload of a datagram. */
 export const payloadBytesMax = datagramBytesMax - headerBytes - sealBytes - guardBytes
+/** Largest payload that passes WireGuard's MTU of 1,420 in one piece, also over IPv6. */
+export const unfragmentedPayloadBytes = 1420 - 48 - headerBytes - sealBytes - guardBytes
 export const epochMax = 2 ** 48 - 1
 
 const tagStart = 1
