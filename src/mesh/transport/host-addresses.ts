@@ -40,6 +40,14 @@ export function hostAddresses(): HostAddress[] {
   }
 }
 
+/** Whether other hosts can reach this one by IPv6 alone. */
+export function isIpv6Only(addresses: readonly HostAddress[]): boolean {
+  const outside = addresses.filter(
+    ({ link, host }) => !isLoopback(host) && !linkLocal.test(host) && !virtualLink.test(link),
+  )
+  return outside.length > 0 && outside.every(({ host }) => isIP(host) === 6)
+}
+
 /**
  * The hosts that a listener on `0.0.0.0` or `::` announces, the most promising first: nodes of
  * earlier builds probe only the first. Loopback comes last, and shows peers that the node listens

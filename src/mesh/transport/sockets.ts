@@ -7,7 +7,14 @@
  */
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
-import { announcedHosts, hostAddresses, isLoopback, isWildcard } from './host-addresses.ts'
+import {
+  announcedHosts,
+  type HostAddress,
+  hostAddresses,
+  isIpv6Only,
+  isLoopback,
+  isWildcard,
+} from './host-addresses.ts'
 import { tcpMultiaddr } from './libp2p/connections/address.ts'
 import { MESH_LIMITS } from './libp2p/limits.ts'
 import { createMesh, type Mesh } from './libp2p/mesh.ts'
@@ -51,6 +58,7 @@ interface Sockets {
 export async function openSockets(options: SocketOptions, deps: SocketDeps): Promise<Sockets> {
   const { host, port } = options.listen
   checkExposure(options, deps.clusterKeys.length)
+  const bound = { ...options, listen: { port, host: hostToBind(options, hostAddresses(), deps) } }
   const former = await readRestartNote(deps.dataDir)
   // Nodes of one host that swapped their ports at a reboot would not find each other.
   const keepsPort = !options.isListenGiven && port !== 0 && isLoopback(host)
@@ -58,7 +66,7 @@ export async function openSockets(options: SocketOptions, deps: SocketDeps): Pro
   const ports = portsToTry(options, former?.meshPort ?? keptPort)
   for (let index = 0; ; index++) {
     try {
-      const sockets = await openPair(options, deps, ports[index] as number)
+      const sockets = await openPair(bound, deps, ports[index] as number)
       const chosen = sockets.datagrams.local.port
       if (keepsPort && chosen !== (keptPort ?? port)) await rememberedPort(port, chosen, deps)
       if (port !== 0 && chosen !== port && chosen !== keptPort)
@@ -72,6 +80,27 @@ export async function openSockets(options: SocketOptions, deps: SocketDeps): Pro
       if (!isTaken || index === ports.length - 1) throw error
     }
   }
+}
+
+/**
+ * Widens `0.0.0.0` to both IP versions on a host that has only IPv6, where the node could announce
+ * nothing but 127.0.0.1. Without a cluster key that would admit strangers, so it only warns.
+ */
+export function hostToBind(
+  { listen: { host, port }, advertise }: Pick<TransportOptions, 'listen' | 'advertise'>,
+  addresses: readonly HostAddress[],
+  { clusterKeys, log }: Pick<SocketDeps, 'clusterKeys' | 'log'>,
+): string {
+  if (host !== '0.0.0.0' || advertise !== null || !isIpv6Only(addresses)) return host
+  if (clusterKeys.length === 0) {
+    log.warn(
+      { host },
+      `this host has only IPv6 addresses, so no other host reaches ${host}; set --listen [::]:${port}`,
+    )
+    return host
+  }
+  log.info({ host }, `this host has only IPv6 addresses, so the node listens on [::], not ${host}`)
+  return '::'
 }
 
 /** @throws MeshError ERR_INSECURE_LISTEN when strangers could join through the address */

@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest'
 import { announcedHosts } from '../../../../src/mesh/transport/host-addresses.ts'
+import { hostToBind } from '../../../../src/mesh/transport/sockets.ts'
+import { silentLog } from '../../../support/log.ts'
 
 const addresses = [
   { link: 'lo', host: '127.0.0.1' },
@@ -24,4 +26,15 @@ it('announces no more addresses than a record holds, with the preferred one and 
   const many = Array.from({ length: 30 }, (_, at) => ({ link: `eth${at}`, host: `10.${at}.0.1` }))
   const hosts = announcedHosts('0.0.0.0', many, '10.29.0.1')
   expect([hosts.length, hosts[0], hosts.at(-1)]).toEqual([8, '10.29.0.1', '127.0.0.1'])
+})
+
+it('widens 0.0.0.0 only on a host without IPv4, and only with a cluster key', () => {
+  const ipv6Only = addresses.filter(({ host }) => host !== '10.0.0.1')
+  const options = { listen: { host: '0.0.0.0', port: 7400 }, advertise: null }
+  const keyed = { clusterKeys: [new Uint8Array(32)], log: silentLog }
+  const hosts = announcedHosts(hostToBind(options, ipv6Only, keyed), ipv6Only, null)
+  expect(hosts).toEqual(['fd00::1', '172.17.0.1', '::1'])
+  expect(hostToBind(options, addresses, keyed)).toBe('0.0.0.0')
+  expect(hostToBind(options, addresses.slice(0, 2), keyed)).toBe('0.0.0.0')
+  expect(hostToBind(options, ipv6Only, { ...keyed, clusterKeys: [] })).toBe('0.0.0.0')
 })
