@@ -1,6 +1,8 @@
 /** Requests to one etcd server: JSON over HTTP, with connections that stay open. */
 import type { Agent, IncomingMessage } from 'node:http'
 import type { Agent as HttpsAgent } from 'node:https'
+import { KeptAddresses } from '../../base/net/kept-addresses.ts'
+import { systemClock } from '../../base/time/system-clock.ts'
 import { EtcdRefusal, grpcCode } from './errors.ts'
 import type { EtcdHost, EtcdTarget } from './target.ts'
 import { readTlsFiles, tlsProblemOf } from './tls.ts'
@@ -29,6 +31,7 @@ export interface EtcdPost {
 export class EtcdHttp {
   readonly #target: EtcdTarget
   readonly #agent: Agent
+  readonly #addresses = new KeptAddresses(systemClock)
   /** The path at which each server was found to have its gateway. */
   readonly #gatewayPaths = new Map<EtcdHost, string>()
 
@@ -101,6 +104,7 @@ export class EtcdHttp {
         agent: this.#agent,
         host,
         port,
+        lookup: this.#addresses.lookup,
         path: `/${gatewayPath}/${path}`,
         method: 'POST',
         headers: {
@@ -111,13 +115,17 @@ export class EtcdHttp {
         signal,
       })
       request.once('response', resolve)
-      request.on('error', reject)
+      request.on('error', (error) => {
+        if (!request.reusedSocket) this.#addresses.handleFailedConnection(host)
+        reject(error)
+      })
       request.end(body)
     })
   }
 
   close(): void {
     this.#agent.destroy()
+    this.#addresses.stop()
   }
 }
 

@@ -1,8 +1,11 @@
 /** Checks the network without a running node: free ports, own addresses and seeds. */
 import { createSocket, type Socket } from 'node:dgram'
-import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, isIPv6, type Server } from 'node:net'
+import { connectFirst } from '../../../base/net/connect-first.ts'
+import { LookupError, resolveName } from '../../../base/net/resolve-name.ts'
+import { systemClock } from '../../../base/time/system-clock.ts'
+import { familyOf, tcpMultiaddr } from '../../../mesh/transport/libp2p/connections/address.ts'
 import { connectOnce } from '../../../base/streams/connect-once.ts'
 import { isOwnAddress, ownAddressTowards } from '../../../mesh/transport/udp/own-address.ts'
 import { MeshError } from '../../../base/errors.ts'
@@ -208,29 +211,42 @@ async function seedFinding(seed: string, handshake: Handshake): Promise<Finding>
       'Start the node and read its log.',
     )
   const { host, port } = target
-  const [address] = await lookup(host, { all: true }).catch(() => [])
-  if (address === undefined)
+  const attempts = { clock: systemClock, family: familyOf(seed), port, timeoutMs: dialMs }
+  let address: string
+  try {
+    const connected = await connectFirst(await resolveName(host, attempts), attempts)
+    connected.socket.destroy()
+    address = connected.address
+  } catch (error) {
+    return unreachedSeedFinding(seed, target, error)
+  }
+  // The handshake gets the IP address, so that no look-up counts against its timeout.
+  const peer = /\/tcp\/\d+(\/.+)$/.exec(seed)?.[1] ?? ''
+  const reached = address === host ? seed : `${tcpMultiaddr(address, port).toString()}${peer}`
+  return await handshakeFinding(seed, () => handshake(reached))
+}
+
+function unreachedSeedFinding(seed: string, { host, port }: HostPort, error: unknown): Finding {
+  if (error instanceof LookupError)
     return fail(
       'reachability',
       `cannot resolve the host name of the seed ${seed}`,
       `Check the name: getent hosts ${host}`,
     )
-  switch (await connectOnce({ host: address.address, port }, dialMs)) {
-    case 'open':
-      return await handshakeFinding(seed, handshake)
-    case 'refused':
-      return fail(
-        'reachability',
-        `the seed ${seed} refuses connections: no node listens on port ${port}`,
-        'Start the node there, or correct --seed.',
-      )
-    default:
-      return fail(
-        'reachability',
-        `the seed ${seed} does not answer within ${dialMs / 1_000} s`,
-        `Open port ${port} for TCP and UDP between this host and ${host}, in both directions.`,
-      )
-  }
+  const errors = (
+    error instanceof AggregateError ? error.errors : [error]
+  ) as NodeJS.ErrnoException[]
+  if (errors.some(({ code }) => code === 'ECONNREFUSED' || code === 'ECONNRESET'))
+    return fail(
+      'reachability',
+      `the seed ${seed} refuses connections: no node listens on port ${port}`,
+      'Start the node there, or correct --seed.',
+    )
+  return fail(
+    'reachability',
+    `the seed ${seed} does not answer within ${dialMs / 1_000} s`,
+    `Open port ${port} for TCP and UDP between this host and ${host}, in both directions.`,
+  )
 }
 
 async function handshakeFinding(seed: string, handshake: Handshake): Promise<Finding> {
@@ -247,7 +263,7 @@ async function handshakeFinding(seed: string, handshake: Handshake): Promise<Fin
 /** Reads `host:port`, `dns:host:port` or a multiaddr. Null for other forms. */
 export function seedTarget(seed: string): { readonly host: string; readonly port: number } | null {
   const [, host, port] =
-    /^\/(?:ip4|ip6|dns[46]?|dnsaddr)\/([^/]+)\/tcp\/(\d+)/.exec(seed) ??
+    /^\/(?:ip4|ip6|dns[46]?)\/([^/]+)\/tcp\/(\d+)/.exec(seed) ??
     /^(?:dns:)?(\[[^\]]+\]|[^:/]+):(\d+)$/.exec(seed) ??
     []
   return host === undefined || port === undefined

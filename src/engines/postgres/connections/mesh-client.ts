@@ -3,9 +3,13 @@
  * settings. The time zone stays the server's, since it decides what a local time means.
  */
 import { existsSync } from 'node:fs'
+import { isIP, Socket } from 'node:net'
 import { join } from 'node:path'
 import pg from 'pg'
 import type { ConnectionParameters } from '../target/connection-uri.ts'
+import { connectFirst } from '../../../base/net/connect-first.ts'
+import { resolveName } from '../../../base/net/resolve-name.ts'
+import { systemClock } from '../../../base/time/system-clock.ts'
 import { directSocket } from '../../../base/streams/direct-socket.ts'
 import { parametersOf } from '../target/connection-parameters.ts'
 import type { SessionAttributes } from '../target/parameter-names.ts'
@@ -188,6 +192,8 @@ export class MeshClient extends pg.Client {
   isPooled = false
   /** Whether the pooler gives the server's session to others between two transactions. */
   isShared = false
+  /** Set while the client looks for the address of a name, before `pg` knows of a connection. */
+  #search: AbortController | null = null
 
   constructor(config: MeshClientConfig) {
     super(config)
@@ -200,6 +206,46 @@ export class MeshClient extends pg.Client {
 
   get found(): FoundServer {
     return this.#config.found
+  }
+
+  /** Connects as libpq does: the timeout begins after the look-up, and each address has its own. */
+  override async connect(): Promise<this> {
+    if (!this.host.startsWith('/') && isIP(this.host) === 0) await this.#connectByName()
+    await super.connect()
+    return this
+  }
+
+  override async end(): Promise<void> {
+    this.#search?.abort(new Error('Connection terminated'))
+    await super.end()
+  }
+
+  /** Gives `pg` a socket that is connected already. */
+  async #connectByName(): Promise<void> {
+    const { connection, port } = this
+    const { ssl, connectionTimeoutMillis: timeoutMs = CONNECT_TIMEOUT_MS } = this.#config
+    const search = (this.#search = new AbortController())
+    // Callers cut a client by destroying its socket.
+    const unused = connection.stream.once('close', () => {
+      search.abort(new Error('Connection terminated'))
+    })
+    const lookup = { clock: systemClock, signal: search.signal }
+    const createSocket = ssl === false ? directSocket : (): Socket => new Socket()
+    const addresses = await resolveName(this.host, lookup)
+    const attempts = { ...lookup, port, timeoutMs, createSocket }
+    const { socket, address } = await connectFirst(addresses, attempts)
+    if (unused.destroyed || search.signal.aborted) {
+      socket.destroy()
+      throw new Error('Connection terminated')
+    }
+    this.#search = null
+    socket.connect = (): Socket => {
+      process.nextTick(() => socket.emit('connect'))
+      return socket
+    }
+    Object.assign(connection, { stream: socket })
+    // A cancel request must reach this very server, without another look-up.
+    this.host = address
   }
 
   /** Returns a client for a second connection with the same login. */

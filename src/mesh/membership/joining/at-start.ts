@@ -6,7 +6,7 @@ import { firstHost } from '../../transport/address-watch.ts'
 import { followListenHost, type HostChoice } from '../../transport/named-address.ts'
 import { type Joined, type JoinedRoute, readJoined, writeJoined } from './joined-file.ts'
 import { loadKeyring, saveKeyring } from '../keys/keyring-file.ts'
-import { hostPort, parseAddress } from '../../transport/libp2p/connections/address.ts'
+import { familyOf, hostPort, parseAddress } from '../../transport/libp2p/connections/address.ts'
 import { invitationId } from '../../transport/libp2p/handshake/invitations.ts'
 import type { MeshOptions } from '../../transport/libp2p/network.ts'
 import { isOwnAddress, ownAddressTowards } from '../../transport/udp/own-address.ts'
@@ -113,7 +113,10 @@ function followRoute(first: JoinedRoute, { dataDir, log }: StartDeps): HostChoic
 async function routeTowards(towards: string | undefined): Promise<JoinedRoute | null> {
   if (towards === undefined) return null
   const endpoint = endpointOf(towards)
-  const host = endpoint === null ? null : await ownAddressTowards(endpoint.host, endpoint.port)
+  const host =
+    endpoint === null
+      ? null
+      : await ownAddressTowards(endpoint.host, endpoint.port, familyOf(towards))
   return host === null || isLoopback(host) ? null : { host, towards }
 }
 

@@ -1,5 +1,5 @@
 /** Joins other nodes while this one runs, for `rdb join` and for discovery. */
-import { hostPort, parseAddress } from '../../transport/libp2p/connections/address.ts'
+import { familyOf, hostPort, parseAddress } from '../../transport/libp2p/connections/address.ts'
 import type { MeshOptions } from '../../transport/libp2p/network.ts'
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import type { FoundNode } from '../../transport/libp2p/local-network.ts'
@@ -97,7 +97,7 @@ export class Joiner {
     const { ownHost } = this.#deps
     const endpoint = hostPort(parseAddress(address))
     if (endpoint === null || !isLoopback(ownHost)) return
-    const host = await ownAddressTowards(endpoint.host, endpoint.port)
+    const host = await ownAddressTowards(endpoint.host, endpoint.port, familyOf(address))
     if (host === null || isLoopback(host)) return
     throw new MeshError(
       'ERR_OPTION_INVALID',

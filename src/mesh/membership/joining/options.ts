@@ -7,6 +7,7 @@ import { readHostPort } from '../../../base/options/values.ts'
 import { isInvitation, readInvitation } from './wire/invitation.ts'
 
 const anyMultiaddr = /^\/(?:ip[46]|dns[46]?|dnsaddr)\/[^/\s]+((?:\/[^/\s]+)+)$/
+const bareDnsaddr = /^\/dnsaddr\/[^/\s]+$/
 const plainUdp = /^(\/[^/]+\/[^/]+)\/udp(\/\d+(?:\/p2p\/[^/]+)?)$/
 
 /**
@@ -15,6 +16,7 @@ const plainUdp = /^(\/[^/]+\/[^/]+)\/udp(\/\d+(?:\/p2p\/[^/]+)?)$/
  */
 export function readSeed(value: unknown): string | null {
   if (typeof value !== 'string') return null
+  if (bareDnsaddr.test(value)) return value
   if (value.startsWith('/')) {
     const address = value.replace(plainUdp, '$1/tcp$2')
     const transport = anyMultiaddr.exec(address)?.[1]

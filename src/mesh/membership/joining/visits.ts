@@ -11,6 +11,8 @@ import { errorMessage, MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { type HostPort, readHostPort, writeHostPort } from '../../../base/options/values.ts'
 import type { Clock } from '../../../base/time/clock.ts'
+import { familyOf } from '../../transport/libp2p/connections/address.ts'
+import { isDnsaddr } from '../../transport/libp2p/connections/named-addresses.ts'
 import type { KnownMembers } from './known-members.ts'
 
 /** Addresses of one name dialled at once. */
@@ -101,7 +103,8 @@ export class Visits {
   async #placesOf(address: string): Promise<readonly string[]> {
     const named = hostNameIn(address)
     // The dial reports a name that has no address.
-    const hosts = named === null ? [] : await this.#deps.resolve(named.host).catch(() => [])
+    const all = named === null ? [] : await this.#deps.resolve(named.host).catch(() => [])
+    const hosts = all.filter((host) => [0, isIP(host)].includes(familyOf(address)))
     if (named === null || hosts.length === 0) return [address]
     return hosts.map((host) => writeHostPort({ host, port: named.port }))
   }
@@ -177,7 +180,8 @@ export class Visits {
 }
 
 export function hasHostName(contact: Contact): boolean {
-  return nameOf(contact) !== null || hostNameIn(contact.addresses[0] ?? '') !== null
+  const [first = ''] = contact.addresses
+  return nameOf(contact) !== null || hostNameIn(first) !== null || isDnsaddr(first)
 }
 
 function nameOf({ addresses: [address = ''] }: Contact): HostPort | null {

@@ -17,7 +17,10 @@ export const MESH_LIMITS = Object.freeze({
   firstByteTimeoutMs: 1_500,
   /** Time for a handshake, on either side. */
   handshakeTimeoutMs: 5_000,
-  /** Time for a dial, over all addresses of a peer. */
+  /**
+   * Time for a dial, over all IP addresses of a peer; one address gets half of it. The look-up of a
+   * name does not count.
+   */
   dialTimeoutMs: 5_000,
   /** Time to open a stream on an existing connection. */
   openTimeoutMs: 5_000,

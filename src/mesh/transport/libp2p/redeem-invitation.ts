@@ -7,6 +7,8 @@ import { MeshError } from '../../../base/errors.ts'
 import type { InvitationText } from '../../membership/joining/wire/invitation.ts'
 import { parseAddress } from './connections/address.ts'
 import { explainDialError } from './connections/dial-error.ts'
+import { withIpAddress } from './connections/named-addresses.ts'
+import { systemClock } from '../../../base/time/system-clock.ts'
 import { createJoining, type InvitationRefusal } from './handshake/invitations.ts'
 
 /** Time for one address of the inviting node, connection and exchange included. */
@@ -64,9 +66,11 @@ export async function redeemInvitation(
     await network.start()
     for (const address of addresses) {
       signal?.throwIfAborted()
-      const timeout = AbortSignal.timeout(REDEEM_TIMEOUT_MS)
       try {
-        await network.dial(parseAddress(address).encapsulate(`/p2p/${peerId}`), {
+        const attempts = { clock: systemClock, timeoutMs: REDEEM_TIMEOUT_MS, signal }
+        const resolved = await withIpAddress(parseAddress(address), attempts)
+        const timeout = AbortSignal.timeout(REDEEM_TIMEOUT_MS)
+        await network.dial(resolved.encapsulate(`/p2p/${peerId}`), {
           signal: signal === undefined ? timeout : anySignal([signal, timeout]),
         })
       } catch (reason) {

@@ -7,10 +7,14 @@ import { lookup } from 'node:dns/promises'
  * Returns the local address that the routing table chooses for a remote host. Nothing is sent.
  * Returns null if there is no route or the name does not resolve.
  */
-export async function ownAddressTowards(host: string, port: number): Promise<string | null> {
+export async function ownAddressTowards(
+  host: string,
+  port: number,
+  family: 0 | 4 | 6 = 0,
+): Promise<string | null> {
   let socket: ReturnType<typeof createSocket> | null = null
   try {
-    const { address } = await lookup(host)
+    const { address } = await lookup(host, { family })
     socket = createSocket(isIPv6(address) ? 'udp6' : 'udp4')
     socket.connect(port, address)
     await once(socket, 'connect')

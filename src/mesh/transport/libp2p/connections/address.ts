@@ -31,6 +31,11 @@ export function tcpMultiaddr(host: string, port: number): Multiaddr {
   return multiaddr(`/${kind}/${host}/tcp/${port}`)
 }
 
+/** The IP version that `/dns4` and `/dns6` ask for; 0 for any other address. */
+export function familyOf(address: string): 0 | 4 | 6 {
+  return address.startsWith('/dns4/') ? 4 : address.startsWith('/dns6/') ? 6 : 0
+}
+
 /** Host and port of a TCP multiaddr; null for any other. */
 export function hostPort(
   address: Multiaddr,
@@ -49,6 +54,7 @@ function parseMultiaddr(text: string): Multiaddr {
     throw invalidAddress(text, 'it is not a valid multiaddr', cause)
   }
   const components = address.getComponents()
+  if (components[0]?.name === 'dnsaddr') throw invalidAddress(text, '/dnsaddr works only in --seed')
   if (!/^(?:ip[46]|dns[46]?) tcp(?: p2p)?$/.test(components.map(({ name }) => name).join(' ')))
     throw invalidAddress(
       text,

@@ -5,6 +5,7 @@
 import { randomInt } from 'node:crypto'
 import type { Connection } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { anySignal } from '../../../../base/any-signal.ts'
 import { createRandom } from '../../../../base/core/random.ts'
 import { MeshError, toError } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/time/clock.ts'
@@ -20,7 +21,8 @@ import { PING_PROTOCOL } from '../streams/ping.ts'
 import type { HostPort } from '../../../../base/options/values.ts'
 import { hostPort, parseAddress } from './address.ts'
 import { type ConnectionEvent, ConnectionTable } from './connection-table.ts'
-import { explainDialError, isRefused } from './dial-error.ts'
+import { explainDialError, isRefused, isSelfDial } from './dial-error.ts'
+import { dialsOf, isDnsaddr, listedAddresses, withIpAddress } from './named-addresses.ts'
 import { type PeerAddresses, Redial } from './redial.ts'
 import { Rekeying } from './rekeying.ts'
 import { guarded } from '../../../../base/background.ts'
@@ -68,6 +70,8 @@ export class Connections {
   readonly #redial: Redial
   readonly #gossipRepair: GossipRepair
   readonly #handlers: Array<(event: ConnectionEvent) => void> = []
+  /** Ends each dial under way, whose look-up may take long. */
+  readonly #dialling = new Set<AbortController>()
   /** Null until `setMembers` is called, as in a client. */
   #members: readonly PeerAddresses[] | null = null
   #sweepTimer: Timer | null = null
@@ -164,6 +168,7 @@ export class Connections {
     this.#sweepTimer?.cancel()
     this.#redial.stop()
     this.#rekeying.stop()
+    for (const dial of this.#dialling) dial.abort(notRunning())
     await Promise.all(this.peers.map((peerId) => this.#sayGoodbye(peerId)))
     this.#table.stop()
   }
@@ -225,7 +230,12 @@ export class Connections {
 
   /** Dials `host:port` or a multiaddr, and accepts any PeerId there. */
   async dial(address: string, signal?: AbortSignal): Promise<Connection> {
-    const dial = (): Promise<Connection> => this.#dial([parseAddress(address)], address, { signal })
+    const { clock } = this.#deps.options
+    const given = isDnsaddr(address) ? null : [parseAddress(address)]
+    // Each address of a list may lead to another node, so each has a dial of its own.
+    const findDials = async (inner: AbortSignal): Promise<Multiaddr[][]> =>
+      (given ?? (await listedAddresses(address, { clock, signal: inner }))).map((one) => [one])
+    const dial = (): Promise<Connection> => this.#dial(findDials, address, { signal })
     return await dial().catch((error: unknown) => {
       // Two addresses may lead to one node, which then closes one of the connections at once.
       const cause = error instanceof Error ? error.cause : null
@@ -236,7 +246,7 @@ export class Connections {
 
   /** Opens a connection to a member, even if there is one. A refusal is not reported. */
   async dialAgain(peer: PeerAddresses): Promise<Connection> {
-    return await this.#dial(memberAddresses(peer), peer.peerId, { force: true })
+    return await this.#dial(() => dialsOf(memberAddresses(peer)), peer.peerId, { force: true })
   }
 
   remoteEnds(peerId: string): RemoteEnds {
@@ -314,37 +324,65 @@ export class Connections {
     if (addresses.length === 0)
       throw unreachable(`${peerId} gives no address that can be dialled.`, { peerId })
     try {
-      return await this.#dial(addresses, peerId, options)
+      return await this.#dial(() => dialsOf(addresses), peerId, options)
     } catch (reason) {
       if (isRefused(reason)) this.#report({ peerId, kind: 'refused', clean: false })
       throw reason
     }
   }
 
+  /** Makes the dials one after the other, until one succeeds. */
   async #dial(
-    addresses: Multiaddr[],
+    findDials: (signal: AbortSignal) => Multiaddr[][] | Promise<Multiaddr[][]>,
     target: string,
     { signal, force = false }: DialOptions,
   ): Promise<Connection> {
-    const { network, options, limits, counters, isRunning, encrypters } = this.#deps
+    const { counters, isRunning, encrypters } = this.#deps
     if (!isRunning()) throw notRunning()
-    const timeoutMs = limits.dialTimeoutMs
-    const timeoutError = (): Error =>
-      unreachable(`${target} did not answer within ${timeoutMs} ms.`, { target })
     counters.dials += 1
+    const own = new AbortController()
+    const either = signal === undefined ? own.signal : anySignal([signal, own.signal])
+    this.#dialling.add(own)
     try {
-      return await withDeadline(
-        { clock: options.clock, timeoutMs, signal, timeoutError },
-        async (inner) =>
-          await network.dial(addresses, { signal: inner, ...(force ? { force } : {}) }),
-      )
+      const errors: unknown[] = []
+      for (const addresses of await findDials(either)) {
+        try {
+          return await this.#dialOnce(addresses, target, { signal: either, force })
+        } catch (error) {
+          if (either.aborted) throw error
+          errors.push(error)
+        }
+      }
+      // A list of seeds may include this node, which says nothing about the others.
+      const others = errors.filter((error) => !isSelfDial(error))
+      const failure = others.length > 1 ? new AggregateError(others) : (others[0] ?? errors[0])
+      throw toError(failure ?? 'no address of it is known')
     } catch (reason) {
       counters.dialFailures += 1
       if (signal?.aborted === true && reason === signal.reason) throw reason
       const [inUse] = encrypters.keys
       const fingerprint = inUse === undefined ? null : keyFingerprint(inUse)
       throw explainDialError(reason, { target, fingerprint })
+    } finally {
+      this.#dialling.delete(own)
     }
+  }
+
+  /** The time for the dial begins after the look-up of a name. */
+  async #dialOnce(
+    addresses: readonly Multiaddr[],
+    target: string,
+    { signal, force = false }: DialOptions,
+  ): Promise<Connection> {
+    const { network, options, limits } = this.#deps
+    const deadline = { clock: options.clock, timeoutMs: limits.dialTimeoutMs, signal }
+    const resolved = await Promise.all(addresses.map((one) => withIpAddress(one, deadline)))
+    const timeoutError = (): Error =>
+      unreachable(`${target} did not answer within ${deadline.timeoutMs} ms.`, { target })
+    return await withDeadline(
+      { ...deadline, timeoutError },
+      async (inner) => await network.dial(resolved, { signal: inner, ...(force ? { force } : {}) }),
+    )
   }
 
   /** Whether the connection was made with a key that is still in the ring. */

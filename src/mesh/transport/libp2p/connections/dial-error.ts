@@ -1,5 +1,6 @@
 /** Converts libp2p's dial errors into one sentence and a code that callers can act on. */
 import { type ErrorCode, MeshError, toError } from '../../../../base/errors.ts'
+import { LookupError } from '../../../../base/net/resolve-name.ts'
 import { strangerReason } from '../handshake/stranger.ts'
 
 export interface DialContext {
@@ -135,6 +136,7 @@ function systemCode(error: Error): string | undefined {
 
 function describe(error: Error): string {
   const { name, message } = error
+  if (error instanceof LookupError) return message
   const known = systemErrors[systemCode(error) ?? ''] ?? libp2pErrors[name]
   if (known !== undefined) return known
   if (name !== 'EncryptionFailedError') return message.replace(/\.$/, '')

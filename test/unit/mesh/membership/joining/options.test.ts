@@ -13,6 +13,7 @@ describe('seeds', () => {
     ['/ip4/10.0.0.1/udp/7400/quic-v1', false],
     ['/ip4/10.0.0.1/tcp/7400/ws', true],
     ['/dnsaddr/a.b/p2p/12D3', true],
+    ['/dnsaddr/a.b', true],
     ['dns:mesh.local:7400', true],
     ['dns:mesh.local', false],
     ['dns:10.0.0.1:7400', false],
