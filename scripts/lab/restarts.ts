@@ -14,6 +14,8 @@ const HOSTS = 5
 const SEED_HOST = 0
 const OLD_HOSTS = 2
 const MEET_WITHIN_MS = 30_000
+/** After this time a starting node has given up its first dials. */
+const FIRST_DIALS_MS = 6_000
 
 const usage = `npm run lab -- restarts [flags]
 
@@ -103,13 +105,17 @@ async function restartAll(fleet: Fleet, random: Random, replacesSeed: boolean): 
     Promise.all(
       hosts.map((host) => fleet.start(host, { isNew: replacesSeed && host === SEED_HOST })),
     )
+  const last = second.splice(0, 1)
   await stop(first)
-  await stop(second.slice(1))
+  await stop(second)
   await start(first)
+  await fleet.agreed()
   await delay(randomInteger(random, 3_000))
-  await stop(second.slice(0, 1))
+  await stop(last)
   for (const host of first) fleet.signal(host, 'SIGSTOP')
-  await start(second)
-  await delay(3_000 + randomInteger(random, 6_000))
+  for (const hosts of [second, last]) {
+    await start(hosts)
+    await delay(FIRST_DIALS_MS + randomInteger(random, 3_000))
+  }
   for (const host of first) fleet.signal(host, 'SIGCONT')
 }
