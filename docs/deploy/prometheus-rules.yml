@@ -123,7 +123,9 @@ groups:
         annotations:
           {
             summary: 'Two processes use the identity of one node',
-            remedy: 'Stop the copy, and delete identity.key from its data folder.',
+            remedy:
+              'Stop the copy, and delete identity.key from its data folder. Keep the file of a
+              primary.',
           }
       # Nodes of version 0.2 have no measured ratio.
       - alert: ReedbaseCpuHigh

@@ -296,7 +296,7 @@ export class MembershipDriver {
     const { untilMs, evidence } = probation
     log.warn(
       { untilWallMs: wallOf(clock, untilMs), evidence },
-      `this node is on probation because ${probationReason(evidence)}: its peers send it no queries until it has been well for another ${seconds(untilMs - this.#nowMs)}`,
+      `this node is on probation because ${probationReason(evidence)}: its peers avoid it until it has been well for another ${seconds(untilMs - this.#nowMs)}`,
     )
   }
 

@@ -107,7 +107,7 @@ export interface MemberView {
   readonly path: PathFinding | null
 }
 
-/** A member that answers again after a failure, and gets no queries yet. It may be this node. */
+/** A member that answers again after a failure, and is still avoided. It may be this node. */
 export interface ProbationView {
   readonly name: string
   readonly local: boolean

@@ -268,8 +268,9 @@ function lostPrimary(
   if (had === undefined || had.removedBy !== null)
     return { node, reason: `${node}, its last one, was removed`, state: 'removed' }
   if (had.state === 'left') return { node, reason: `${node} was stopped`, state: 'down' }
+  // Writes still go to a primary on probation.
   if (had.state === 'failed')
-    return { node, reason: `${node} has failed`, state: isDown(had) ? 'down' : 'up' }
+    return isDown(had) ? { node, reason: `${node} has failed`, state: 'down' } : null
   const reason = unready.includes(node)
     ? `the copy on ${node} is not ready`
     : `the server of ${node} takes no writes`

@@ -196,7 +196,9 @@ export class AlertSignals implements NodeListener {
 
   #stateSignals({ quorum, partition }: MonitoredStatus, members: readonly MemberView[]): Signal[] {
     const problem = this.#sources.recording?.problem() ?? null
-    const away = membersAway({ members, partition })
+    const away = membersAway({ members, partition }).map(({ name }) => name)
+    // The first of them may have failed before the partition was found.
+    const among = away.length < (partition?.away ?? 0) ? 'among them ' : ''
     return [
       {
         rule: 'quorum',
@@ -212,7 +214,7 @@ export class AlertSignals implements NodeListener {
             ? ''
             : partition.away === 0
               ? 'all lost members have just come back'
-              : `${partition.away} ${partition.away === 1 ? 'member is' : 'members are'} missing${away.length === 0 ? '' : ` (${listOfNames(away.map(({ name }) => name))})`}, ${partition.reachable} are reachable`,
+              : `${partition.away} ${partition.away === 1 ? 'member is' : 'members are'} missing${away.length === 0 ? '' : ` (${among}${listOfNames(away)})`}, ${partition.reachable} are reachable`,
       },
       {
         rule: 'disk',

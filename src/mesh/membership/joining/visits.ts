@@ -49,6 +49,12 @@ export interface Manner {
   readonly warns: boolean
 }
 
+interface Failure {
+  readonly seed: string
+  readonly code?: string | undefined
+  readonly nextStep?: string | undefined
+}
+
 /** The member that is at an address for as long as it keeps its run. */
 interface Occupant {
   readonly peerId: string
@@ -171,11 +177,12 @@ export class Visits {
     if (peerId === selfPeerId && !isNamed) contact.isSelf = true
   }
 
-  /** Warns only of seeds, which a person may have mistyped, and only while the node is alone. */
-  #logFailure({ kind }: Contact, { warns }: Manner, fields: object, message: string): void {
+  /** Warns only while the node is alone, and of what a person must mend: a seed, or the key. */
+  #logFailure({ kind }: Contact, { warns }: Manner, fields: Failure, message: string): void {
     if (this.#signal.aborted) return
     const { log, aliveCount } = this.#deps
-    log[kind === 'seed' && warns && aliveCount() === 0 ? 'warn' : 'debug'](fields, message)
+    const needsPerson = kind === 'seed' || fields.code === 'ERR_CLUSTER_KEY'
+    log[needsPerson && warns && aliveCount() === 0 ? 'warn' : 'debug'](fields, message)
   }
 }
 

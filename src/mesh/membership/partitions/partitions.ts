@@ -154,7 +154,7 @@ export class PartitionDriver {
     this.counters.minorityRefusals++
     return new MeshError(
       'ERR_QUORUM_LOST',
-      `${selfName} ${quorum.count.reachable < quorum.count.needed ? describeCount(quorum.count) : this.#quorumText}; its minority policy "${policy}" refuses ${policy === 'refuse' ? 'queries' : 'writes'}`,
+      `${selfName} ${quorum.count.reachable < quorum.count.needed ? describeCount(quorum.count) : this.#quorumText()}; its minority policy "${policy}" refuses ${policy === 'refuse' ? 'queries' : 'writes'}`,
       { details: { started: 'no', ...quorum.count, policy } },
     )
   }
@@ -177,7 +177,7 @@ export class PartitionDriver {
         atWallMs: Math.round(this.#deps.clock.wallMs()),
         reason:
           kind === 'partition-suspected'
-            ? `${lost} of ${reachable + away} members were lost within ${seconds(effect.withinMs)}${away < lost ? `, and ${lost - away} came back` : ''}; ${reachable} ${reachable === 1 ? 'is' : 'are'} on this side, which ${this.#quorumText}`
+            ? `${lost} of ${reachable + away} members were lost within ${seconds(effect.withinMs)}${away < lost ? `, and ${lost - away} came back` : ''}; ${reachable} ${reachable === 1 ? 'is' : 'are'} on this side, which ${this.#quorumText(reachable)}`
             : describeEnd(effect),
         partition,
         reachable,
@@ -189,10 +189,11 @@ export class PartitionDriver {
     this.#monitorTimer.rearm()
   }
 
-  get #quorumText(): string {
+  /** `reachable` may be newer than the last census. */
+  #quorumText(reachable = Infinity): string {
     const { hasQuorum, count } = this.#deps.quorum
-    if (hasQuorum) return 'has a quorum'
-    return count.reachable < count.needed ? 'has no quorum' : 'is regaining its quorum'
+    if (Math.min(reachable, count.reachable) < count.needed) return 'has no quorum'
+    return hasQuorum ? 'has a quorum' : 'is regaining its quorum'
   }
 
   #performQuorum(effects: readonly QuorumEffect[]): void {

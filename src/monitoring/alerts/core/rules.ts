@@ -257,7 +257,7 @@ const SPECS = {
     fired: (node) => `Two processes use the identity of ${node}`,
     resolved: (node) => `Only one process uses the identity of ${node}`,
     remedy:
-      'One data folder is a copy of the other, as after cloning a machine. Stop the copy, and delete identity.key from its data folder.',
+      'One data folder is a copy of the other, as after cloning a machine. Stop the one that was copied later, and delete identity.key from its data folder. If it has a primary, keep its file: it may have writes that the other lacks.',
   },
   certificate: {
     scope: 'node',

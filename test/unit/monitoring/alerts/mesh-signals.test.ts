@@ -122,6 +122,12 @@ describe('meshSignals', () => {
     )
   })
 
+  it('does not miss a primary that is on probation, since it takes writes', () => {
+    const returned = member('c', 'failed', [{ role: 'primary' }], { probationUntilWallMs: 1 })
+    const members = [member('a', 'alive'), member('b', 'alive'), returned]
+    expect(reported(members, [database('a', 'b')])).toEqual(['memberFailed c (c)'])
+  })
+
   it('reports a missing primary only if there was one', () => {
     const replicas = [member('a', 'alive'), member('b', 'alive')]
     expect(reported(replicas, [database('a', 'b')])).toEqual([])
