@@ -68,6 +68,6 @@ export interface ClientSession {
   cancel(): void
   /** Waits for the end of the current transaction, at most until the signal aborts. */
   drain(signal: AbortSignal): Promise<void>
-  /** Ends the session after its connection has closed, and rolls back an open transaction. */
+  /** Ends the session once its connection is ending, and rolls back an open transaction. */
   close(): void
 }

@@ -5,6 +5,7 @@ import { afterName, statementAt, textAt } from '../postgres-protocol/wire/messag
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../postgres-protocol/wire/message-splitter.ts'
 
 export const NO_BYTES: Buffer = Buffer.alloc(0)
+export const TERMINATE: Buffer = Buffer.of(FrontendMessage.terminate, 0, 0, 0, 4)
 
 const OF_PORTAL = 0x50
 const { parse, bind, describe, execute, close, flush } = FrontendMessage
@@ -60,11 +61,15 @@ export function lastTypeIn(messages: Buffer): number | undefined {
   return type
 }
 
-/** Returns the offset of the last messages for which the client cannot expect an answer yet. */
+/**
+ * Returns the offset of a Terminate, or else that of the last messages for which the client cannot
+ * expect an answer yet.
+ */
 export function deferredFrom(messages: Buffer): number {
   let from = 0
   for (let at = 0; at < messages.length; at = messageEnd(messages, at))
-    if (!isDeferred(messages[at])) from = messageEnd(messages, at)
+    if (messages[at] === FrontendMessage.terminate) return at
+    else if (!isDeferred(messages[at])) from = messageEnd(messages, at)
   return from
 }
 

@@ -22,7 +22,13 @@ import { BlockTies } from './blocks/block-ties.ts'
 import { boundCalls } from './blocks/bound-calls.ts'
 import { KeptTime } from './blocks/kept-time.ts'
 import { readsNow } from './blocks/movable-block.ts'
-import { endsBatchOrCopy, firstBatch, opensPortal, portalSteps } from './client-batches.ts'
+import {
+  endsBatchOrCopy,
+  firstBatch,
+  opensPortal,
+  portalSteps,
+  TERMINATE,
+} from './client-batches.ts'
 import type { Setback } from './core/session.ts'
 import type { ReopenedBlock } from './failures/client-block.ts'
 import { DeliveryMachine } from './failures/delivery-machine.ts'
@@ -109,11 +115,13 @@ export class Exchange implements LinkReceiver {
   #portal: 'watched' | 'open' | null = null
   /** The calls of `set_config` in the replica's batch. */
   #calls: ReturnType<typeof boundCalls> | undefined
-  /** Called when the connection is ready for the client's messages, or lost. */
+  /** Called when the server has answered, or is lost. */
   #wake: (() => void) | null = null
   #warning: ReportFields | null = null
   /** Whether the connection has asked for a pause. */
   isFull = false
+  /** Whether the connection has got the client's Terminate, so that its end is no failure. */
+  hasTerminated = false
 
   constructor(owner: ExchangeOwner, deps: ExchangeDeps) {
     const { client, settings, routes, runs } = deps
@@ -185,6 +193,22 @@ export class Exchange implements LinkReceiver {
       await new Promise<void>((resolve) => {
         this.#wake = resolve
       })
+  }
+
+  /**
+   * Waits for the next step of the server, whose client has left. A server that would wait for the
+   * rest of a batch or of a COPY gets the Terminate, and so keeps or undoes what it would directly.
+   */
+  finishLastWork(): Promise<void> {
+    const { isBatchOpen, isCopying, isHolding } = this.translator
+    const woken = new Promise<void>((resolve) => {
+      this.#wake = resolve
+    })
+    if ((isBatchOpen || isCopying) && !isHolding && !this.hasTerminated) {
+      this.hasTerminated = true
+      this.write(TERMINATE)
+    }
+    return woken
   }
 
   wake(): void {
@@ -384,7 +408,7 @@ export class Exchange implements LinkReceiver {
     if (this.#warning !== null) this.warn(this.#warning)
     const due = translator.takeDue()
     if (due !== null) this.write(due)
-    if (due !== null || translator.isCopying) this.wake()
+    if (this.#wake !== null) this.wake()
     this.settleIfQuiet()
   }
 
@@ -393,7 +417,6 @@ export class Exchange implements LinkReceiver {
     const { translator, backend } = this
     if (backend.link === null || !translator.isQuiet) return
     if (!this.sent.isEmpty) this.#handleAnswered()
-    if (translator.isTerminated) return this.#owner.end(null)
     const next = translator.next()
     if (backend.isShared && this.#owner.isClosed) return
     if (next !== null) backend.write(next)
@@ -483,6 +506,7 @@ export class Exchange implements LinkReceiver {
   /** Forgets the connection. Returns the batches that the client still waits for. */
   detach(): LostBatches {
     this.backend.forget()
+    this.hasTerminated = false
     if (this.isFull) this.#setFull(false)
     this.sent.clear()
     this.#replicaAnswer.clear()

@@ -1,4 +1,5 @@
 /** The messages of a client that wait for their turn. */
+import { FrontendMessage } from '../postgres-protocol/wire/message-types.ts'
 import { deferredFrom, NO_BYTES } from './client-batches.ts'
 
 /** Beyond this size, a batch is placed before its end has arrived. */
@@ -16,6 +17,8 @@ export class Inbox {
   /** The start of a batch. It waits for the rest, which may need another server. */
   #deferred = NO_BYTES
   bytes = 0
+  /** Whether the client has sent Terminate. It is no part of a request, and nothing follows it. */
+  isTerminated = false
 
   constructor(needsWhole: (messages: Buffer) => boolean) {
     this.#needsWhole = needsWhole
@@ -30,19 +33,18 @@ export class Inbox {
     return this.#queue.length + this.#deferred.length === 0
   }
 
-  /** The type of the first message that waits. */
-  get firstType(): number | undefined {
-    return this.#queue[0]?.messages[0]
-  }
-
-  /** Returns whether any of the messages are due. */
+  /** Returns whether any of the messages are due, or end the session. */
   add(received: Buffer, isInBlock: boolean): boolean {
+    if (this.isTerminated) return false
     const all = this.#deferred.length === 0 ? received : Buffer.concat([this.#deferred, received])
     const end = deferredFrom(all)
-    const isDue = end === all.length || all.length > DEFERRED_BYTES_MAX || !this.#needsWhole(all)
+    this.isTerminated = end < all.length && all[end] === FrontendMessage.terminate
+    const isDue =
+      !this.isTerminated &&
+      (end === all.length || all.length > DEFERRED_BYTES_MAX || !this.#needsWhole(all))
     const messages = isDue ? all : all.subarray(0, end)
-    this.#deferred = isDue ? NO_BYTES : all.subarray(end)
-    if (messages.length === 0) return false
+    this.#deferred = isDue || this.isTerminated ? NO_BYTES : all.subarray(end)
+    if (messages.length === 0) return this.isTerminated
     this.#queue.push({ messages, isInBlock })
     this.bytes += messages.length
     return true

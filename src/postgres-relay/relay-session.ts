@@ -144,7 +144,9 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     }
     if (this.#state === 'closed' || !this.#inbox.add(messages, this.#isInOpenBlock)) return
     if (this.#state === 'idle') return this.#advance()
-    this.#isBackedUp = this.#state !== 'paused' || this.#inbox.bytes > PAUSED_BYTES_MAX
+    const isFull = this.#state !== 'paused' || this.#inbox.bytes > PAUSED_BYTES_MAX
+    // Nothing is kept after a Terminate, so the client is read on until it closes the connection.
+    this.#isBackedUp = isFull && !this.#inbox.isTerminated
     this.handleFlow()
   }
 
@@ -225,7 +227,17 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
         return this.#send(attempt)
       case 'failing':
         return this.#fail(attempt)
+      case 'closing':
+        return this.#closeWhenAnswered()
     }
+  }
+
+  /** The machine comes back here after each wait, since a setback may have a request sent again. */
+  #closeWhenAnswered(): void | Promise<void> {
+    const { backend, translator } = this.#exchange
+    backend.unpark()
+    if (backend.link === null || translator.isQuiet) this.end(null)
+    else return this.#exchange.finishLastWork()
   }
 
   #hold(read: PlainRead): void {
@@ -288,10 +300,6 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     const { messages: received, isInBlock } = this.#inbox.take()
     const { answer, rest: all } = this.#refusals.skip(received)
     if (answer.length > 0) this.#exchange.tell(answer)
-    if (all[0] === FrontendMessage.terminate && translator.isQuiet) {
-      this.end(null)
-      return null
-    }
     const isIdle = translator.isIdle && delivery.block === null
     const isVoid = all.length === 0 || (backend.link === null && typesIn(all).every(isIgnored))
     if (isVoid && this.#login === null) return null
@@ -447,7 +455,12 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
 
   handleSetback(incident: Incident): boolean {
     this.#leavePlainWay()
-    const { sent, delivery } = this.#exchange
+    const { sent, delivery, hasTerminated } = this.#exchange
+    if (hasTerminated && incident.setback === 'loss') {
+      this.end(null)
+      this.#exchange.detach()
+      return true
+    }
     const wasCancelled = !sent.isEmpty && sent.isCancelled && incident.setback !== 'loss'
     const recovery = recover(this.#exchange, incident)
     if (recovery === 'stayed') return false
@@ -550,8 +563,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
   /** A pinned session goes on during a pause, or it could never give up its connection. */
   get #mayPause(): boolean {
     const { translator, backend } = this.#exchange
-    const isLeaving = this.#inbox.firstType === FrontendMessage.terminate
-    return translator.isIdle && !backend.isPinned && !isLeaving && this.#login === null
+    return translator.isIdle && !backend.isPinned && this.#login === null
   }
 
   get #isInOpenBlock(): boolean {

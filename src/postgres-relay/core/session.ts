@@ -54,10 +54,12 @@ export type State =
   | 'sending'
   /** Gives the client an error for a request that no server has got. */
   | 'failing'
+  /** The client has said goodbye. Lets the server finish what it has got, and then closes. */
+  | 'closing'
   | 'closed'
 
 export interface Session {
-  readonly inbox: { readonly isEmpty: boolean }
+  readonly inbox: { readonly isEmpty: boolean; readonly isTerminated: boolean }
   /** `judging` and `resending` mean that an earlier request comes before those of the inbox. */
   readonly delivery: {
     readonly state: 'sending' | 'judging' | 'resending'
@@ -150,7 +152,7 @@ export function nextState(
 function betweenRequests(state: State, session: Session): State {
   const { inbox, delivery, backend } = session
   if (delivery.state === 'judging') return 'judging'
-  if (delivery.state === 'sending' && inbox.isEmpty) return 'idle'
+  if (delivery.state === 'sending' && inbox.isEmpty) return inbox.isTerminated ? 'closing' : 'idle'
   if (state === 'idle' && session.isPaused()) return 'paused'
   return backend.link !== null && session.isBusy() ? 'waiting' : 'reading'
 }

@@ -1,5 +1,4 @@
 /** Fails a batch that the client has cancelled while it waited at the node. */
-import { FrontendMessage } from '../../postgres-protocol/wire/message-types.ts'
 import { MessageWriter } from '../../postgres-protocol/wire/message-writer.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
 import { endsBatch, lastTypeIn } from '../client-batches.ts'
@@ -16,7 +15,7 @@ export const QUERY_CANCELLED: ReportFields = {
 
 /** Whether the batch asks the server for work. COPY data belongs to a running statement. */
 export function isCancellable([type]: Buffer): boolean {
-  return type !== undefined && type !== FrontendMessage.terminate && !isIgnored(type)
+  return type !== undefined && !isIgnored(type)
 }
 
 /** Returns messages to send in place of the batch. The server fails them and their transaction. */

@@ -53,7 +53,6 @@ export class Requests {
   #beginsInBlock = false
   /** Set while messages are recorded that the server has got already, and that need nothing. */
   isLate = false
-  isTerminated = false
   standIns: StandIns | null = null
 
   constructor(session: SessionRecords, deps: RequestsDeps) {
@@ -70,8 +69,6 @@ export class Requests {
     /** The place in `parts` before the client's batch, once some of the batch is there. */
     let before = -1
     for (let end = 0; at < messages.length; at = end) {
-      this.isTerminated = messages[at] === FrontendMessage.terminate
-      if (this.isTerminated) break
       if (!this.#session.batches.isOpen) {
         this.#batchStart = at
         before = -1
@@ -101,7 +98,7 @@ export class Requests {
       from = end
     }
     this.#batchStart = -1
-    if (parts.length === 0 && !this.isTerminated) return messages
+    if (parts.length === 0) return messages
     return this.#session.checks.held.pass([...parts, messages.subarray(from, at)])
   }
 

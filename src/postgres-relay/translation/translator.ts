@@ -230,11 +230,6 @@ export class Translator {
     return this.#pooler?.hold.pin ?? this.#tracker.pin ?? (isListening ? 'LISTEN' : null)
   }
 
-  /** Whether the client has sent Terminate. */
-  get isTerminated(): boolean {
-    return this.#requests.isTerminated
-  }
-
   /** Why the last connection could not get the session's settings. */
   get setUpError(): ReportFields | null {
     return this.#setUpError

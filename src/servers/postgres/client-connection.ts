@@ -105,6 +105,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   #processId = 0
   #hasReceived = false
   #isEnding = false
+  #isSessionClosed = false
   #hasGreeted = false
   answeredMs = -Infinity
   /** Set once the client has closed its side of the connection. */
@@ -157,6 +158,14 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     else this.#socket.end(this.#afterAcceptance(messages))
     this.#socket.resume()
     this.#socket.setTimeout(CLOSE_MS, () => this.#socket.destroy())
+    // Locks must not wait for the client to close its side. The session may be the caller.
+    queueMicrotask(guarded(() => this.#closeSession()))
+  }
+
+  #closeSession(): void {
+    if (this.#session === null || this.#isSessionClosed) return
+    this.#isSessionClosed = true
+    this.#session.close()
   }
 
   setReading(isReading: boolean): void {
@@ -251,7 +260,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.#deps.services.cancels.keys.delete(this.#processId)
     this.#deps.memory.hold(this, 0)
     this.#deps.handleClosed(this)
-    this.#session?.close()
+    this.#closeSession()
   }
 
   #logIn(received: Buffer): void {

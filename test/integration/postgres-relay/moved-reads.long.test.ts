@@ -94,6 +94,28 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
   })
 
   describe.each(['list', 'tunnel'])('through a %s', (way) => {
+    const run = (sql: string) => [wire.parse(sql), wire.bind(), wire.execute()]
+    const COPY = 'COPY notes FROM STDIN'
+
+    it.each([
+      ['a block', [], '0'],
+      ['a preparation', [wire.parse('TABLE notes'), wire.describeStatement(), wire.flush()], '0'],
+      ['a COPY', [wire.query(COPY)], '0'],
+      ['a COPY without its last Sync', [...run(COPY), wire.sync(), wire.copyDone()], '0'],
+      ['a COMMIT without a Sync', run('COMMIT'), '1'],
+    ])('free their locks when the client leaves in %s', async (_, messages, kept) => {
+      const { client, ask } = await connectTo(way)
+      const socket = Object.assign(client.connection.stream, { allowHalfOpen: true })
+      client.on('error', () => undefined) // The test ends the connection.
+      await ask('BEGIN; INSERT INTO notes VALUES (-1)')
+      socket.removeAllListeners('data').resume()
+      socket.write(Buffer.concat([...messages, wire.terminate()]))
+      const count = `SET lock_timeout = '3s'; LOCK notes;
+        WITH gone AS (DELETE FROM notes WHERE n = -1 RETURNING n) SELECT count(*) FROM gone`
+      const answer = await primary.sql(count).finally(() => socket.destroy())
+      expect(answer.split('\n').at(-1)).toBe(kept)
+    })
+
     it.each([[[]], [['BEGIN']], [['BEGIN READ ONLY']]])(
       'go to the primary if they are large, after %j',
       async (steps) => {

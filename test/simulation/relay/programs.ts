@@ -23,6 +23,14 @@ export const PROGRAMS = {
   'its own writes at the level node': [level('node'), READ, write(1), READ],
 }
 
+/** Programs whose last batch has no Sync. */
+export const UNFINISHED = {
+  'a prepared write': [READ, `a! ${write(1)} …`],
+  'a prepared read': [READ, `a! ${READ} …`],
+  'a write without a Sync': [`${write(1)} &`, `? ${write(2)} …`],
+  'a block with a prepared write': ['BEGIN', write(1), `a! ${write(2)} …`],
+}
+
 export const LEVELS = {
   'its own writes at the level eventual': [EVENTUAL, READ, write(1), READ],
   'a level after a prepared hint': [EVENTUAL, `a? ${HINTED}`, STRONG, `a? ${HINTED}`],

@@ -3,6 +3,7 @@ import { loadModule, parseSync } from 'libpg-query'
 import { createRandom, randomInteger } from '../../../src/base/core/random.ts'
 import { readKinds } from '../../../src/engines/postgres/statements/statement-kinds.ts'
 import { RelaySession } from '../../../src/postgres-relay/relay-session.ts'
+import { client as wire } from '../../support/postgres-messages.ts'
 import { turn, VirtualClock } from '../../support/clock.ts'
 import { relayInspection } from '../../support/relay-inspection.ts'
 import { takeUnexpected } from '../../support/unexpected-errors.ts'
@@ -11,6 +12,8 @@ import type { Loan } from './scripted-pool.ts'
 import { ScriptedServer } from './scripted-server.ts'
 
 export const FAULTS = ['loss', 'stall', 'refusal', 'cancel'] as const
+/** A half close comes as a Terminate, too, but only once the client is read again. */
+export const GOODBYES = ['terminate', 'half-close', 'reset'] as const
 
 export interface Run {
   /** The batches of each client. */
@@ -19,7 +22,12 @@ export interface Run {
   readonly seed: number
   /** Makes the replica lag until the fault. */
   readonly lags?: boolean
-  readonly fault?: { readonly kind: (typeof FAULTS)[number]; readonly after: number }
+  /** How the first client leaves once nothing else happens, since its last batch has no end. */
+  readonly leavesAtRest?: (typeof GOODBYES)[number]
+  readonly fault?: {
+    readonly kind: (typeof FAULTS | typeof GOODBYES)[number]
+    readonly after: number
+  }
 }
 
 const STALL_MS = 3_000
@@ -33,7 +41,7 @@ async function kindsOf(sql: string) {
   return parsed.get(sql) ?? []
 }
 
-export async function runSessions({ programs, seed, fault, lags }: Run) {
+export async function runSessions({ programs, seed, fault, lags, leavesAtRest }: Run) {
   const random = createRandom(seed)
   const clock = new VirtualClock()
   const [rows, faults, transcript]: [number[], string[], string[]] = [[], [], []]
@@ -70,7 +78,7 @@ export async function runSessions({ programs, seed, fault, lags }: Run) {
         },
       },
     })
-    const client = { id, script, session, isRead: true, isGreeted: false }
+    const client = { id, script, session, isRead: true, isGreeted: false, isLeaving: false }
     void session.begin().then(() => (client.isGreeted = true))
     return client
   })
@@ -82,13 +90,30 @@ export async function runSessions({ programs, seed, fault, lags }: Run) {
     await turn()
     transcript.push(`FAULT: ${fault.kind}`)
     if (fault.kind === 'cancel') for (const { session } of clients) session.cancel()
+    if (GOODBYES.some((kind) => kind === fault.kind)) leave(clients[0]!, fault.kind)
     for (const server of [primary, replica])
       for (const loan of [...server.loans].filter((one) => one === (only ?? one)))
         if (fault.kind === 'loss') server.lose(loan, 'failed')
         else if (fault.kind === 'stall') server.stalledUntilMs = clock.nowMs() + STALL_MS
         else if (fault.kind === 'refusal') loan.connection.refuses = true
   }
-  const stepsAt = (server: ScriptedServer, loan: Loan) => {
+  let halfClose: (() => void) | null = null
+  const leave = (client: (typeof clients)[number], how: string) => {
+    const { script, session } = client
+    const terminate = () => {
+      halfClose = null
+      session.receive(wire.terminate())
+    }
+    script.sendNoMore()
+    client.isLeaving = true
+    if (how === 'terminate') terminate()
+    else if (how === 'half-close') halfClose = terminate
+    else {
+      script.hasEnded = true
+      session.close()
+    }
+  }
+  const stepsAt = (server: ScriptedServer, loan: Loan): Array<false | (() => unknown)> => {
     const { connection } = loan
     const handle = () => {
       transcript.push(`${server.isReplica ? 'replica' : 'primary'} runs ${connection.step()}`)
@@ -99,6 +124,8 @@ export async function runSessions({ programs, seed, fault, lags }: Run) {
       return count(loan)
     }
     if (server.isStalled) return []
+    if (connection.hasExited && connection.output.length === 0)
+      return [() => server.lose(loan, 'failed')]
     return [connection.input.length > 0 && handle, connection.output.length > 0 && answer]
   }
   const send = ({ id, script, session }: (typeof clients)[number]) => {
@@ -121,9 +148,13 @@ export async function runSessions({ programs, seed, fault, lags }: Run) {
       ...(clients.every(({ isGreeted }) => isGreeted) ? clients : []).map(
         (one) => one.isRead && one.script.maySend && (() => send(one)),
       ),
+      clients[0]?.isRead && halfClose,
     ].filter((step) => typeof step === 'function')
-    const isOver = clients.every(({ script }) => script.isDone)
-    if (steps > STEPS_MAX || clock.nowMs() > HANG_MS) complain('a batch gets no ReadyForQuery')
+    const isOver = clients.every((one) => (one.isLeaving ? one.script.hasEnded : one.script.isDone))
+    const isStuck = steps > STEPS_MAX || clock.nowMs() > HANG_MS
+    if (isStuck) complain('a batch gets no ReadyForQuery, or a client cannot leave')
+    else if (ready.length === 0 && !isOver && leavesAtRest && !clients[0]?.isLeaving)
+      leave(clients[0]!, leavesAtRest)
     else if (ready.length > 0) await ready[randomInteger(random, ready.length)]?.()
     else if (!isOver || primary.isStalled || replica.isStalled) clock.advance(100)
     else break
@@ -132,6 +163,8 @@ export async function runSessions({ programs, seed, fault, lags }: Run) {
   const loans = () => [...primary.loans, ...replica.loans]
   if (faults.length === 0 && loans().some((one) => !one.isParked && one.connection.isIdle))
     complain('an idle session keeps a connection from the pool')
+  if (faults.length === 0 && clients[0]?.isLeaving && loans().some((one) => !one.isParked))
+    complain('a client that has left keeps its connection')
   for (const { session } of clients) session.close()
   await turn()
   if (faults.length === 0 && loans().length > 0) complain('a connection is never returned')
@@ -140,5 +173,6 @@ export async function runSessions({ programs, seed, fault, lags }: Run) {
     complain('a write that has failed is committed')
   for (const { stack = '' } of takeUnexpected()) complain(stack)
   const errors = clients.flatMap(({ script }) => script.errors)
-  return { faults, errors, messages, transcript, log }
+  const unanswered = clients[0]?.script.unanswered
+  return { faults, errors, unanswered, messages, transcript, log }
 }

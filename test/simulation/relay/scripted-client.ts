@@ -4,8 +4,8 @@ import { client, readServerMessages } from '../../support/postgres-messages.ts'
 /**
  * Statements, separated by semicolons. A prefix chooses the protocol: none for a simple query, `?`
  * for unnamed statements, `name?` for a named one, `name!` to prepare that without a run, and `=`
- * to run the last unnamed one again. After ` &` the next batch follows without a wait. ` fails`
- * allows an error.
+ * to run the last unnamed one again. After ` &` the next batch follows without a wait, and ` …`
+ * ends a batch with a Flush in place of its Sync. ` fails` allows an error.
  */
 export type Batch = string
 
@@ -46,12 +46,24 @@ export class ScriptedClient {
   }
 
   get maySend() {
-    return !this.isDone && (this.#sent.length === 0 || this.#isPipelining)
+    return (
+      !this.isDone && this.#batches.length > 0 && (this.#sent.length === 0 || this.#isPipelining)
+    )
+  }
+
+  /** The batches that it has sent and whose answers it still waits for. */
+  get unanswered() {
+    return this.#sent.length
+  }
+
+  sendNoMore() {
+    this.#batches.length = 0
   }
 
   next(): { batch: Batch; messages: Buffer } {
     const batch = this.#batches.shift() as Batch
-    const [, name, mode, sql = '', end] = /^(?:(\w*)([?!=]) )?(.*?)( &| fails)?$/.exec(batch) ?? []
+    const [, name, mode, sql = '', end] =
+      /^(?:(\w*)([?!=]) )?(.*?)( &| fails| …)?$/.exec(batch) ?? []
     const statements = mode === '!' ? [] : sql.split('; ')
     this.#isPipelining = end === ' &'
     this.#sent.push({ statements, name, commits: this.#rows.length, mayFail: end === ' fails' })
@@ -62,7 +74,8 @@ export class ScriptedClient {
         ...(this.#prepared.has(name) || mode === '=' ? [] : [client.parse(one, name)]),
         ...(mode === '!' ? [] : [client.bind({ statement: name }), client.execute()]),
       ])
-    return { batch, messages: Buffer.concat([...messages, client.sync()]) }
+    const last = end === ' …' ? [client.describeStatement(name), client.flush()] : [client.sync()]
+    return { batch, messages: Buffer.concat([...messages, ...last]) }
   }
 
   receive(messages: Buffer): string[] {

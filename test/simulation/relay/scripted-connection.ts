@@ -36,6 +36,8 @@ export class ScriptedConnection {
   refuses = false
   /** Fails the next read or write that the server has got already. */
   isCancelled = false
+  /** Whether it has handled a Terminate. */
+  hasExited = false
   /** State that cannot move to another connection. */
   protected pin: string | null = null
 
@@ -44,7 +46,7 @@ export class ScriptedConnection {
   }
 
   get isIdle() {
-    return this.#status === 'I' && this.input.length + this.output.length === 0
+    return !this.hasExited && this.#status === 'I' && this.input.length + this.output.length === 0
   }
 
   receive(messages: Buffer) {
@@ -63,7 +65,8 @@ export class ScriptedConnection {
     const message = this.input.shift() as Buffer
     const type = message.toString('latin1', 0, 1)
     const [first = '', second = ''] = message.toString('utf8', 5).split('\0')
-    const isSkipped = this.#isSkipping && type !== 'S'
+    this.hasExited ||= type === 'X'
+    const isSkipped = this.hasExited || (this.#isSkipping && type !== 'S')
     if (!isSkipped) this.#answer(type, first, second)
     if (this.input.length === 0) this.isCancelled = false
     return `${type} ${first} ${second}`.trim().slice(0, 90)

@@ -3,8 +3,8 @@
  * layouts and orders for each program.
  */
 import { describe, expect, it } from 'vitest'
-import { LEVELS, NEIGHBOUR, PROGRAMS, READ } from './programs.ts'
-import { FAULTS, runSessions, type Run } from './run-sessions.ts'
+import { LEVELS, NEIGHBOUR, PROGRAMS, READ, UNFINISHED } from './programs.ts'
+import { FAULTS, GOODBYES, runSessions, type Run } from './run-sessions.ts'
 import { sampleOf } from '../../support/sweeps.ts'
 
 const SEEDS = Number(process.env['SEEDS'] ?? 1)
@@ -33,6 +33,35 @@ describe('a relayed session stays right through any one fault', () => {
     it(`with ${name}`, () => tryEachFault([program, NEIGHBOUR], seed))
   for (const [name, program] of Object.entries(LEVELS))
     it(`with ${name}`, () => tryEachFault([program], 0))
+})
+
+describe('a client can leave after each message', () => {
+  const all = Object.entries({ ...PROGRAMS, ...UNFINISHED })
+  for (const [first, [name, program]] of all.entries())
+    it(`with ${name}`, async () => {
+      const isOpen = name in UNFINISHED
+      for (let seed = first; seed < first + SEEDS; seed++) {
+        const run = { programs: [program, NEIGHBOUR], seed }
+        const whole: Run = isOpen ? { ...run, leavesAtRest: 'terminate' } : run
+        const goodbyes = Array.from({ length: await expectRight(whole) }, (_, at) =>
+          GOODBYES.map((kind) => ({ kind, after: at + 1 })),
+        )
+        for (const fault of sampleOf(goodbyes.flat(), seed)) {
+          const { faults, errors, unanswered, transcript } = await runSessions({ ...whole, fault })
+          const story = `seed ${seed}\n${transcript.join('\n')}\n`
+          expect([...faults, ...errors], story).toEqual([])
+          // The server answers each whole batch that has come before the goodbye.
+          if (fault.kind !== 'reset') expect(unanswered, story).toBeLessThanOrEqual(Number(isOpen))
+        }
+      }
+    })
+
+  it.each(Object.entries(UNFINISHED))('with %s, after any one fault', async (_, program) => {
+    const run: Run = { programs: [program], seed: 0, leavesAtRest: 'terminate' }
+    const messages = await expectRight(run)
+    for (let after = 1; after <= messages; after++)
+      for (const kind of FAULTS) await expectRight({ ...run, fault: { kind, after } })
+  })
 })
 
 it('a read that a near primary has lost is not repeated, since a function may have written', async () => {

@@ -14,3 +14,12 @@ it('the start of a batch waits for its end, where reads and writes go apart', ()
   expect(due('P b three')).toEqual(['P b three'])
   expect([inbox.isEmpty, inbox.bytes]).toEqual([true, 0])
 })
+
+it('a Terminate makes all before it due, and nothing follows it', () => {
+  const inbox = new Inbox(() => true)
+  inbox.add(clientMessages('P a one'), false)
+  expect(inbox.add(clientMessages('X', 'Q two'), false)).toBe(true)
+  expect(inbox.add(clientMessages('Q three'), false)).toBe(false)
+  expect(shownFromClient(inbox.take().messages)).toEqual(['P a one'])
+  expect([inbox.isTerminated, inbox.isClear]).toEqual([true, true])
+})

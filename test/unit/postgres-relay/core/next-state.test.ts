@@ -17,7 +17,7 @@ const UNDER_WAY: State[] = [
 function sessionOf(at: Partial<Facts>, plainRead: { permit: object | null } | null = null) {
   const { hasLink, isOnReplica = false, isPinned = false, isQuiet = true, isIdle = true } = at
   return {
-    inbox: { isEmpty: true },
+    inbox: { isEmpty: true, isTerminated: false },
     delivery: { state: 'sending', isBlockLost: at.isBlockLost === true } as const,
     backend: { link: hasLink === true ? {} : null, isOnReplica, isPinned },
     server: { isQuiet, isIdle },

@@ -598,10 +598,4 @@ describe('a lost connection', () => {
     expect(session.server('E FATAL 57P01')).toEqual([])
     expect(session.machine.errors.fatal).toMatchObject({ C: '57P01' })
   })
-
-  it('ends with the messages after Terminate', () => {
-    const session = attached()
-    expect(session.client('Q SELECT 1', 'X')).toEqual(['Q SELECT 1'])
-    expect(session.machine.isTerminated).toBe(true)
-  })
 })
