@@ -34,6 +34,7 @@ import type { ReopenedBlock } from './failures/client-block.ts'
 import { DeliveryMachine } from './failures/delivery-machine.ts'
 import { isInBlockAfter, lostWith } from './failures/lost-work.ts'
 import { ReplicaAnswer } from './failures/replica-answer.ts'
+import { asFatal } from './failures/report.ts'
 import { SentMessages } from './failures/sent-messages.ts'
 import { ShapeWatch } from './failures/shape-watch.ts'
 import type { RelayDeps } from './inspection.ts'
@@ -45,6 +46,7 @@ import { Translator } from './translation/translator.ts'
 import type { Request } from './request.ts'
 import type { Routes } from './routing/routes.ts'
 import type { SessionTraits } from './session-traits.ts'
+import { unreadableState } from './state/question-obstacles.ts'
 import type { Question } from './state/session-tracker.ts'
 import { lastingIn, stepsToRepeat } from './state/unread-settings.ts'
 import type { Kinds } from './statement-access.ts'
@@ -118,6 +120,7 @@ export class Exchange implements LinkReceiver {
   /** Called when the server has answered, or is lost. */
   #wake: (() => void) | null = null
   #warning: ReportFields | null = null
+  #hasWarnedOfState = false
   /** Whether the connection has asked for a pause. */
   isFull = false
   /** Whether the connection has got the client's Terminate, so that its end is no failure. */
@@ -154,6 +157,7 @@ export class Exchange implements LinkReceiver {
       onSettings: (reported) => owner.handleSettings(reported),
       onStateLost: (state) => owner.end(lostWith(state)),
       resume: guarded(() => this.settleIfQuiet(), fail),
+      leavesUnread: (refusal) => this.#leavesUnread(refusal),
       processId,
       listening: this.listening,
     })
@@ -415,14 +419,36 @@ export class Exchange implements LinkReceiver {
   /** Asks the translator's next question, if the server has answered everything. */
   settleIfQuiet(): void {
     const { translator, backend } = this
-    if (backend.link === null || !translator.isQuiet) return
+    const { link } = backend
+    if (link === null || !translator.isQuiet) return
     if (!this.sent.isEmpty) this.#handleAnswered()
     const next = translator.next()
-    if (backend.isShared && this.#owner.isClosed) return
+    if (backend.link !== link || (backend.isShared && this.#owner.isClosed)) return
     if (next !== null) backend.write(next)
     if (!translator.isReady) return
     this.wake()
     if (translator.isIdle) this.#owner.handleIdle()
+  }
+
+  /**
+   * A session that is pinned at a replica could not write any more. So one whose state cannot be
+   * read there goes on as after the loss of that replica: the primary repeats its last settings.
+   */
+  #leavesUnread(refusal: ReportFields): boolean {
+    const { backend, traits, translator } = this
+    const warning = unreadableState(refusal)
+    if (!this.#hasWarnedOfState) this.warn(warning)
+    this.#hasWarnedOfState = true
+    if (!backend.isOnStandby || !backend.mayLeaveReplica) return false
+    if (traits.isReadOnly || this.routes.blockObstacle() !== null) return false
+    traits.staysAtPrimary = true
+    backend.link?.release('broken')
+    if (!translator.isStateUnknown) this.#owner.handleSetback({ setback: 'loss', loss: 'failed' })
+    else {
+      this.#owner.end(asFatal({ ...warning, C: refusal['C'] }))
+      this.detach()
+    }
+    return true
   }
 
   #handleAnswered(): void {

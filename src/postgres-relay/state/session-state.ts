@@ -28,6 +28,23 @@ export const UNREADABLE_VALUE = '?'
 /** `lastval()` fails if it has no value, so a block passes it on in a local setting. */
 const READ_LASTVAL = `DO 'BEGIN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', pg_catalog.lastval()::pg_catalog.text, true); EXCEPTION WHEN insufficient_privilege THEN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', ''${UNREADABLE_VALUE}'', true); WHEN OTHERS THEN NULL; END'`
 
+/** Asks for `lastval()` without PL/pgSQL. Fails with `NO_LASTVAL` if it has no value. */
+export const BARE_LASTVAL_QUERY = 'SELECT pg_catalog.lastval()'
+export const NO_LASTVAL = '55000'
+
+const TIMEOUTS = ['lock_timeout', 'statement_timeout']
+/** Switches the timeouts off for the rest of a query, and saves their values in local settings. */
+export const LIFT_TIMEOUTS = `SELECT ${TIMEOUTS.map(
+  (name) =>
+    `CASE WHEN pg_catalog.set_config('reedbase_relay.${name}', pg_catalog.current_setting('${name}'), true) <> '0' THEN pg_catalog.set_config('${name}', '0', true) END`,
+).join(', ')}`
+/**
+ * The settings after `LIFT_TIMEOUTS`, as they were before. A lifted timeout counts as the session's
+ * own if it differs from the login's. All its units are also those of an interval.
+ */
+const SETTINGS_BEFORE_LIFT = `SELECT name, COALESCE(saved, setting) AS setting, CASE WHEN saved = reset_val THEN 'default' ELSE source END AS source, context FROM pg_catalog.pg_settings, LATERAL (SELECT CASE WHEN name IN ('${TIMEOUTS.join("', '")}') THEN (1000 * pg_catalog.date_part('epoch', NULLIF(pg_catalog.current_setting(pg_catalog.concat('reedbase_relay.', name)), '0')::pg_catalog.interval))::pg_catalog.int8::pg_catalog.text END) AS lifted (saved)`
+const SETTINGS = 'SELECT name, setting, source, context FROM pg_catalog.pg_settings'
+
 /** Asks for the version of the stored code if wanted, a space, and `lastval()` if it has one. */
 export function lastvalQuery(withVersion: boolean): string {
   return `${READ_LASTVAL}; SELECT pg_catalog.concat(${withVersion ? CODE_VERSION : "''"}, ' ', pg_catalog.current_setting('reedbase_relay.lastval', true))`
@@ -50,17 +67,19 @@ const pinsAt = (serverVersion: number): Readonly<Record<string, string>> => ({
 
 /**
  * Returns the query for a session's state. `settingNames` lists settings of extensions and
- * applications, which `pg_settings` leaves out. `version` is an expression.
+ * applications, which `pg_settings` leaves out. `version` is an expression. With `liftsTimeouts`,
+ * the query must follow `LIFT_TIMEOUTS`. With `lacksPlpgsql`, it leaves `lastval()` out.
  */
 export function stateQuery(
   settingNames: Iterable<string>,
   version: string,
   serverVersion: number,
+  { liftsTimeouts = false, lacksPlpgsql = false } = {},
 ): string {
   const pins = Object.entries(pinsAt(serverVersion)).map(
     ([name, test]) => `CASE WHEN ${test} THEN '${name}' END`,
   )
-  return `${READ_LASTVAL}; WITH listed AS MATERIALIZED (SELECT name, setting, source, context FROM pg_catalog.pg_settings) SELECT ${hexJson(`
+  return `${lacksPlpgsql ? '' : `${READ_LASTVAL}; `}WITH listed AS MATERIALIZED (${liftsTimeouts ? SETTINGS_BEFORE_LIFT : SETTINGS}) SELECT ${hexJson(`
 'version', ${version},
 'settings', (SELECT pg_catalog.json_object_agg(name, setting) FROM (
 SELECT name, setting FROM listed WHERE source = 'session' AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable')
@@ -129,8 +148,8 @@ export function readState(value: string): SessionState {
   }
 }
 
-/** Settings that need the rights of the login's own user, and so come last. */
-const LAST = ['session_authorization', 'role']
+/** The role comes after settings that need the login's rights. Timeouts must not end the others. */
+const LAST = ['session_authorization', 'role', ...TIMEOUTS]
 
 /** Settings that drivers send, and that need no right. */
 export const COMMON_SETTINGS =

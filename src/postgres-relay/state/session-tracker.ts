@@ -16,13 +16,17 @@ import {
   type StoredCode,
   VERSION_QUERY,
 } from '../../engines/postgres/statements/stored-code.ts'
+import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
 import { keptByPooler } from '../pooler/carried-settings.ts'
 import type { ClientStatements } from './client-statements.ts'
 import { MESH_NAMES } from './mesh-changes.ts'
+import { QuestionObstacles } from './question-obstacles.ts'
 import {
+  BARE_LASTVAL_QUERY,
   lastvalAnswer,
   lastvalQuery,
   lastvalStatement,
+  NO_LASTVAL,
   readState,
   RESET_QUERY,
   settingsQuery,
@@ -35,7 +39,7 @@ import { isStateTag, type TextMarks } from './statement-text.ts'
 /** A query of the relay's own. `finish` takes its value, or null if the server refused it. */
 export interface Question {
   readonly sql: string
-  readonly finish: (value: string | null) => void
+  readonly finish: (value: string | null, error?: ReportFields | null) => void
 }
 
 /** Limit for the names that are collected between two questions. */
@@ -93,6 +97,9 @@ export class SessionTracker {
   #pin: string | null = null
   #isAsking = false
   #mustRestore = false
+  readonly #obstacles = new QuestionObstacles()
+  /** The error with which the server has refused to show the state, until the relay has acted. */
+  refusal: ReportFields | null = null
   /** Receives the session's settings each time that the server has reported them. */
   onSettings: ((settings: ReadonlyMap<string, string>) => void) | null = null
 
@@ -214,12 +221,12 @@ export class SessionTracker {
     this.#mustRestore = true
   }
 
-  stateQuery(link: LinkState): string {
+  stateQuery(link: LinkState, obstacles?: QuestionObstacles): string {
     const { map, stateVersion } = this.#code
     // A setting of unknown name may be one of the mesh, which must stay in force.
     const hidden = this.#hasHiddenSetting ? MESH_NAMES : []
     const names = new Set([...this.#settingNames, ...(map?.settingNames ?? []), ...hidden])
-    return stateQuery(names, stateVersion, serverVersionOf(link))
+    return stateQuery(names, stateVersion, serverVersionOf(link), obstacles)
   }
 
   #track(setting: string): void {
@@ -248,7 +255,7 @@ export class SessionTracker {
 
   /** Returns a statement that brings `lastval()` to this connection; null if none is needed. */
   takeLastval(link: LinkState): string | null {
-    if (this.#hasLastValue || this.#lastValue === null) return null
+    if (this.#hasLastValue || this.#lastValue === null || this.#obstacles.lacksPlpgsql) return null
     this.#hasLastValue = true
     this.#handleTraces(link)
     return lastvalStatement(this.#lastValue)
@@ -308,8 +315,35 @@ export class SessionTracker {
     }
     // Only a session that leaves reads the code: a migration changes it with each statement.
     if (this.#isLeaving && this.#needsCode) return this.#loadCode()
+    if (this.#obstacles.lacksPlpgsql && this.#mayHaveLastval(link)) return this.#askBareLastval()
     if (!this.#hasRunNoCode) return this.#askState(link)
     return this.#askVersion(link)
+  }
+
+  /** Makes a question that is asked again if the session's timeouts or rights have ended it. */
+  #question(sql: string, finish: Question['finish'], repeat: () => void): Question {
+    return {
+      sql: this.#obstacles.textOf(sql),
+      finish: (value, error = null) =>
+        this.#obstacles.mustRepeat(error) ? repeat() : finish(value, error),
+    }
+  }
+
+  #mayHaveLastval(link: LinkState): boolean {
+    if (this.#hasAskedLastval || isStandby(link)) return false
+    const mayHaveRun = this.#mayHaveState || this.#has(Effect.runs)
+    return mayHaveRun || (this.#hasWritten && this.#has(Effect.usesSequence))
+  }
+
+  #askBareLastval(): Question {
+    this.#hasAskedLastval = true
+    return this.#question(
+      BARE_LASTVAL_QUERY,
+      (value, error) => {
+        if (error?.['C'] !== NO_LASTVAL) this.#handleLastValue(value ?? UNREADABLE_VALUE)
+      },
+      () => (this.#hasAskedLastval = false),
+    )
   }
 
   get #needsCode(): boolean {
@@ -318,12 +352,13 @@ export class SessionTracker {
 
   #loadCode(): Question {
     this.#hasLoadedCode = true
-    return {
-      sql: CODE_QUERY,
-      finish: (value) => {
+    return this.#question(
+      CODE_QUERY,
+      (value) => {
         if (value !== null) this.#code.load(value, this.#names)
       },
-    }
+      () => (this.#hasLoadedCode = false),
+    )
   }
 
   /** Whether a question was based on the code that the statements have run, as far as it can be. */
@@ -366,23 +401,28 @@ export class SessionTracker {
       this.reading = code.readAfter(this.#endedStep)
     this.#hasSharedReading = true
     const asksVersion = !isCurrent && this.reading === null
-    const asksLastval = this.#hasWritten && !this.#hasAskedLastval && this.#has(Effect.usesSequence)
+    const mayAskLastval = !this.#hasAskedLastval && !this.#obstacles.lacksPlpgsql
+    const asksLastval = this.#hasWritten && mayAskLastval && this.#has(Effect.usesSequence)
     if (!asksVersion && !asksLastval) {
       if (isCurrent) this.forgetStatements()
       return null
     }
     this.#hasAskedLastval ||= asksLastval
     const [{ map }, step] = [this.#code, asksVersion ? code.handleAsked() : 0]
-    return {
-      sql: asksLastval ? lastvalQuery(asksVersion) : VERSION_QUERY,
-      finish: (value) => {
+    return this.#question(
+      asksLastval ? lastvalQuery(asksVersion) : VERSION_QUERY,
+      (value) => {
         const [version = null, lastValue = UNREADABLE_VALUE] = value?.split(' ') ?? []
         if (asksLastval) this.#handleLastValue(lastValue === '' ? null : lastValue)
         if (!asksVersion) return
         code.add(step, version)
         if (version === null || this.#isBasedOn(version, map)) this.forgetStatements()
       },
-    }
+      () => {
+        if (asksLastval) this.#hasAskedLastval = false
+        if (asksVersion) code.add(step, null)
+      },
+    )
   }
 
   /** Without a value the connection has used no sequence, and the earlier one stays. */
@@ -394,24 +434,35 @@ export class SessionTracker {
     const { map } = this.#code
     if (this.#has(Effect.runs)) this.#handleTraces(link)
     this.#isAsking = true
-    return {
-      sql: this.stateQuery(link),
-      finish: (value) => {
+    return this.#question(
+      this.stateQuery(link, this.#obstacles),
+      (value, error) => {
         this.#isAsking = false
-        this.#mustAsk = false
-        const state = value === null ? null : readState(value)
-        if (state === null || this.#isBasedOn(state.version, map)) {
-          this.#hasHiddenSetting ||= this.#has(Effect.hidesSetting)
-          this.#hasLastingState ||= this.#has(Effect.lasts)
-          this.forgetStatements()
-        } else this.#mayHaveState = true
-        if (state !== null) this.#handleState(state, link)
-        else {
-          this.#pin = UNREPORTED
-          link.settings = null
+        if (value === null) {
+          this.refusal = error ?? {}
+          return
         }
+        this.#mustAsk = false
+        const state = readState(value)
+        if (this.#isBasedOn(state.version, map)) this.#settleStatements()
+        else this.#mayHaveState = true
+        this.#handleState(state, link)
       },
-    }
+      () => (this.#isAsking = false),
+    )
+  }
+
+  #settleStatements(): void {
+    this.#hasHiddenSetting ||= this.#has(Effect.hidesSetting)
+    this.#hasLastingState ||= this.#has(Effect.lasts)
+    this.forgetStatements()
+  }
+
+  /** Pins the session after a `refusal`, since only this connection has its state. */
+  keepUnread(link: LinkState): void {
+    this.#settleStatements()
+    this.#pin = UNREPORTED
+    this.refusal = link.settings = null
   }
 
   #handleState(state: SessionState, link: LinkState): void {
@@ -501,7 +552,7 @@ export class SessionTracker {
   }
 
   handleLost(link: LinkState | null): void {
-    this.reading = null
+    this.reading = this.refusal = null
     this.#isInDoubt = this.#mayHaveState || this.#names.size > 0
     this.#isLeaving = false
     this.#hasLoadedCode = false

@@ -54,6 +54,11 @@ export interface TranslatorDeps {
   readonly onStateLost?: (state: string) => void
   /** Called when `next` may go on, after an answer that has come on another connection. */
   readonly resume?: () => void
+  /**
+   * Called when the server has refused to show the session's state. Returns true if the session has
+   * left the connection for that. Otherwise it is pinned there.
+   */
+  readonly leavesUnread?: (refusal: ReportFields) => boolean
 }
 
 export class Translator {
@@ -298,7 +303,7 @@ export class Translator {
 
   /** Returns the query for a question of the relay's own. The server must be quiet. */
   ask({ sql, finish }: Question): Buffer {
-    return this.#query(sql, ({ value, error }) => finish(error === null ? value : null))
+    return this.#query(sql, ({ value, error }) => finish(error === null ? value : null, error))
   }
 
   /**
@@ -315,6 +320,10 @@ export class Translator {
     const link = this.#link as LinkState
     const tracker = this.#tracker
     if (this.isInTransaction || tracker.reading !== null) return null
+    if (tracker.refusal !== null) {
+      if (this.#deps.leavesUnread?.(tracker.refusal) === true) return null
+      tracker.keepUnread(link)
+    }
     const step = this.#pooler?.hold.next() ?? null
     if (step !== null) return this.ask(step)
     tracker.handleTransactionEnd(link)

@@ -263,6 +263,50 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
       expect(await (await connectTo('list')).ask(`BEGIN READ WRITE; ${PORT}`)).toBe(primary.port)
   })
 
+  describe('in a session that hinders the questions of the node', () => {
+    beforeAll(() =>
+      primary.sql(
+        'CREATE ROLE plain; CREATE TABLE jobs (id serial); GRANT ALL ON jobs, jobs_id_seq TO plain',
+      ),
+    )
+    const ZONE = "SET TIME ZONE 'Europe/Oslo'"
+    const SHOWN = "SELECT current_setting('TimeZone') AS v"
+
+    it('keep their settings and timeouts, however slow those questions are', async () => {
+      const { client, ask, onReplica, warnings } = await connectTo('list')
+      await onReplica()
+      await ask(`${ZONE}; SET lock_timeout = '90s'; SET statement_timeout = 1`)
+      // Each statement of the client may meet its own timeout.
+      const write = `INSERT INTO jobs DEFAULT VALUES RETURNING concat_ws(' ', current_setting('TimeZone'),
+        current_setting('lock_timeout'), current_setting('statement_timeout')) AS v`
+      let shown: unknown
+      await until('a write', async () => {
+        shown = await client.query<{ v: string }>(write).then(
+          ({ rows }) => rows[0]?.v,
+          (error: pg.DatabaseError) => error.code,
+        )
+        return shown !== '57014'
+      })
+      expect([shown, ...warnings]).toEqual(['Europe/Oslo 90s 1ms'])
+    })
+
+    it.each([
+      ['USAGE ON LANGUAGE plpgsql', null],
+      ['SELECT ON pg_db_role_setting', 'permission denied for table pg_db_role_setting'],
+    ])('can write without %s', async (right, warning) => {
+      await primary.sql(`REVOKE ${right} FROM PUBLIC`)
+      onTestFinished(async () => void (await primary.sql(`GRANT ${right} TO PUBLIC`)))
+      const { client, ask, onReplica, warnings } = await connectTo('list')
+      await onReplica()
+      await ask(`${ZONE}; SET ROLE plain`)
+      const id = await ask('INSERT INTO jobs DEFAULT VALUES RETURNING id AS v')
+      if (warning === null) await onReplica()
+      expect(await ask('SELECT lastval() AS v')).toBe(id)
+      expect((await client.query(SHOWN)).rows).toEqual([{ v: 'Europe/Oslo' }])
+      expect(warnings).toEqual(warning === null ? [] : [expect.stringContaining(warning)])
+    })
+  })
+
   it('do not take the one snapshot of a transaction at the replica', async () => {
     const { ask, onReplica } = await connectTo('list')
     await ask("SET default_transaction_isolation = 'repeatable read'")
