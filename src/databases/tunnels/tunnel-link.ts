@@ -66,6 +66,8 @@ export class TunnelLink implements ServerLink {
   }
 
   write(messages: Buffer): boolean {
+    // The stream may serve another session by now.
+    if (this.#isOver) return true
     const { stream } = this.#deps
     if (stream.send(tunnelFrame(TunnelKind.data, messages))) return true
     const resumed = stream.drained().then(
@@ -87,6 +89,7 @@ export class TunnelLink implements ServerLink {
   }
 
   cancel(): void {
+    if (this.#isOver) return
     this.isCancelled = true
     this.#deps.stream.send(tunnelFrame(TunnelKind.cancel))
   }

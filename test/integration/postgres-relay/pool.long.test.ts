@@ -86,6 +86,28 @@ describe.skipIf(postgresBin === null)('the pool of sessions', () => {
     expect(await connections()).toBeLessThanOrEqual(24 + 2)
   })
 
+  it('leaves a known process with its client after a pin, until others need it', async () => {
+    await start('?connections=3')
+    const worker = await open()
+    const pid = await valueOf(worker, PID)
+    await worker.query('SELECT pg_advisory_lock(1)')
+    await worker.query('SELECT pg_advisory_unlock(1)')
+    await until(
+      'the pin to end',
+      async () =>
+        (await backends(
+          `pid = ${Number(pid)} AND state = 'idle' AND query NOT LIKE '%pg_advisory_unlock(%'`,
+        )) === 1,
+    )
+    const other = await open()
+    await other.query('BEGIN')
+    expect(await valueOf(other, PID)).not.toBe(pid)
+    expect(await valueOf(worker, PID)).toBe(pid)
+    const third = await open()
+    await third.query('BEGIN')
+    expect(await valueOf(third, PID)).toBe(pid)
+  })
+
   it('leaves room when other programs have connections', async () => {
     await start()
     await openMany(20, server.port)

@@ -176,10 +176,16 @@ export class PooledLink implements ServerLink, Holder, SocketUser {
         : this.#turn.keepUntilMs(nowMs, size, waiters, !hasRested && this.#isDearToMove)
     this.#borrower.hadTurn = this.#keptUntilMs === nowMs && waiters > 0
     budget.parked.set(this.on.slot, this)
-    // A connection that is no longer pinned returns to the pool.
-    if (this.#isDue || this.isDetached) this.take()
+    if (this.#isDue) this.take()
+    else if (this.isDetached) this.#returnToPool()
     else if (waiters > 0 && (this.#keptUntilMs === nowMs || this.#timer === null) && this.isWanted)
       this.reclaim()
+  }
+
+  /** For a parked connection that is no longer pinned. A client that knows its process keeps it. */
+  #returnToPool(): void {
+    if (this.isProcessKnown) this.#deps.pool.reattach(this.on)
+    else this.take()
   }
 
   /** Such a session stays longer, while only other busy ones wait. */
@@ -251,7 +257,8 @@ export class PooledLink implements ServerLink, Holder, SocketUser {
 
   pin(): void {
     this.#isPinned = true
-    this.detach()
+    // Whoever has asked for the connection gets another in its place.
+    if (this.detach()) this.#isDue = this.#isRetired
   }
 
   unpin(): void {

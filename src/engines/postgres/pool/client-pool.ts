@@ -410,6 +410,11 @@ export class ClientPool implements BudgetMember {
     this.budget.set(slot, 'used', [this.budget.detached])
   }
 
+  /** Makes a detached connection that stays in use count towards the pool again. */
+  reattach({ slot, user }: PooledConnection): void {
+    this.budget.set(slot, 'used', this.limits.groupOf('session', user).limits)
+  }
+
   isDetached({ slot }: PooledConnection): boolean {
     return this.budget.detached.slots.has(slot)
   }
