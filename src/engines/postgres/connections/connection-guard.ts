@@ -59,7 +59,9 @@ export function guardLogin(connection: pg.Connection, parameters: ConnectionPara
     begin('md5')
   })
   connection.on('authenticationSASL', ({ mechanisms }: { readonly mechanisms: string[] }) => {
-    begin('scram-sha-256', mechanisms.includes('SCRAM-SHA-256-PLUS'))
+    if (mechanisms.some((name) => name.startsWith('SCRAM-SHA-256')))
+      begin('scram-sha-256', mechanisms.includes('SCRAM-SHA-256-PLUS'))
+    else refuse(unservedLogin(mechanisms.join(', ')))
   })
   // `pg` checks the server's proof in this message, and fails the login if it is wrong.
   connection.on('authenticationSASLFinal', () => {
@@ -68,6 +70,13 @@ export function guardLogin(connection: pg.Connection, parameters: ConnectionPara
   connection.on('authenticationOk', end)
   connection.once('readyForQuery', end)
   catchUnreadableLogin(connection as Connection, refuse)
+}
+
+function unservedLogin(method: string): Error {
+  return serverRefusal(
+    `the server asks for a login that a node cannot make (${method})`,
+    "Set scram-sha-256 for this role and the node's address in pg_hba.conf. The node's own role may also use cert.",
+  )
 }
 
 /**
@@ -83,12 +92,7 @@ function catchUnreadableLogin(connection: Connection, refuse: (error: Error) => 
       try {
         parse(chunk)
       } catch (error) {
-        refuse(
-          serverRefusal(
-            `the server asks for a login that a node cannot make (${textOf(error)})`,
-            'Let the role of the node in with scram-sha-256 or cert in pg_hba.conf.',
-          ),
-        )
+        refuse(unservedLogin(textOf(error)))
       }
     }
     stream.off('data', parse).on('data', parseLogin)

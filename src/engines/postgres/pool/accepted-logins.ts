@@ -5,13 +5,14 @@
  * - A new client, if nothing that the server checks at a login has changed since it accepted the
  *   same secret.
  * - An open client, for as long as the role exists, as at the server itself. So it outlasts a new
- *   password.
+ *   password, and a token that has expired.
  */
 import { RecentMap } from '../../../base/core/recent-map.ts'
 import { loginOf, type RoleLogin } from '../connections/role-login.ts'
 
 const ROLES_MAX = 10_000
-const SECRETS_MAX = 16
+/** Limit for the recently used secrets of all roles. With tokens, each login has its own. */
+const SECRETS_MAX = 10_000
 /** A refused secret is not tried again for this long, while connections of the role remain. */
 const REFUSED_MS = 5_000
 
@@ -22,23 +23,48 @@ export interface RoleUse {
   readonly terms: string | null
 }
 
+interface Acceptance {
+  readonly roleId: string
+  readonly terms: string | null
+  readonly loginMs: number
+}
+
 interface Role {
   readonly id: string
-  readonly secrets: Map<string, { readonly terms: string | null; readonly loginMs: number }>
   latest: RoleLogin
   refusedMs: number
 }
 
 export class AcceptedLogins {
   readonly #roles = new RecentMap<string, Role>(ROLES_MAX)
+  readonly #recent = new RecentMap<string, Acceptance>(SECRETS_MAX)
+  /**
+   * Lasts as long as a client of this node has its secret, whatever others do. A peer's client
+   * sends its secret anew for each connection, and so relies on `#recent`.
+   */
+  readonly #held = new WeakMap<object, Acceptance>()
 
   /** Returns the role whose connections the client may use; null if it must log in itself. */
   find({ login, askedMs, terms }: RoleUse): Readonly<Pick<Role, 'id' | 'latest'>> | null {
     const role = this.#roles.get(login.user)
-    const accepted = role?.secrets.get(loginOf(login))
-    if (role === undefined || accepted === undefined) return null
+    const accepted = this.#acceptanceOf(login)
+    if (role === undefined || accepted?.roleId !== role.id) return null
     const isUnchanged = accepted.loginMs >= askedMs || (terms !== null && terms === accepted.terms)
     return login.isAccepted === true || isUnchanged ? role : null
+  }
+
+  #acceptanceOf(login: RoleLogin): Acceptance | undefined {
+    return this.#recent.get(loginOf(login)) ?? this.#held.get(holderOf(login))
+  }
+
+  /** The client has got a connection, perhaps without a login of its own. */
+  handleServed(use: RoleUse): void {
+    if (this.find(use) !== null) this.#keep(use.login, this.#acceptanceOf(use.login) as Acceptance)
+  }
+
+  #keep(login: RoleLogin, acceptance: Acceptance): void {
+    this.#recent.set(loginOf(login), acceptance)
+    this.#held.set(holderOf(login), acceptance)
   }
 
   /** Returns the login for a new connection. */
@@ -48,11 +74,10 @@ export class AcceptedLogins {
 
   /** The server has accepted a login that began at `loginMs`, as the role with this OID. */
   handleAccepted(login: RoleLogin, id: string, loginMs: number, terms: string | null): void {
-    const known = this.#roles.get(login.user)
-    const secrets: Role['secrets'] = known?.id === id ? known.secrets : new RecentMap(SECRETS_MAX)
-    const secret = loginOf(login)
-    secrets.set(secret, { loginMs, terms: terms ?? secrets.get(secret)?.terms ?? null })
-    this.#roles.set(login.user, { id, secrets, latest: login, refusedMs: -Infinity })
+    const known = this.#acceptanceOf(login)
+    const knownTerms = known?.roleId === id ? known.terms : null
+    this.#keep(login, { roleId: id, loginMs, terms: terms ?? knownTerms })
+    this.#roles.set(login.user, { id, latest: login, refusedMs: -Infinity })
   }
 
   handleRefused(login: RoleLogin, nowMs: number): void {
@@ -63,4 +88,9 @@ export class AcceptedLogins {
   isRefused(user: string, nowMs: number): boolean {
     return nowMs - (this.#roles.get(user)?.refusedMs ?? -Infinity) < REFUSED_MS
   }
+}
+
+/** Returns what all copies of one client's login share. */
+function holderOf(login: RoleLogin): object {
+  return login.keys ?? login.password ?? login
 }

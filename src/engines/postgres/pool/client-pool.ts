@@ -131,6 +131,7 @@ export class ClientPool implements BudgetMember {
       throw error
     }
     on.isUsed ||= typeof use !== 'object'
+    if (typeof use === 'object' && use.role !== undefined) this.#logins.handleServed(use.role)
     if (this.#closed === null && !signal.aborted) return on
     this.release(on, 'clean')
     throw signal.aborted ? cancelledError() : closedError()

@@ -93,6 +93,7 @@ describe('a login', () => {
     ['channel_binding=require', 'without channel binding', request(10, 'SCRAM-SHA-256\0\0')],
     ['channel_binding=require', 'without channel binding', WELCOME],
     ['require_auth=!gss', 'cannot make', request(7)],
+    ['require_auth=!gss', 'cannot make (OAUTHBEARER)', request(10, 'OAUTHBEARER\0\0')],
   ])('with %s is refused (%s) before anything more is sent', async (query, reason, answer) => {
     const { client, visits } = await scripted(query, [answer, WELCOME])
     await expect(client.connect()).rejects.toThrow(reason)
