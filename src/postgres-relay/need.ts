@@ -65,6 +65,8 @@ function needOfFirst(request: Request, at: Situation): Verdict {
     return atPrimary('known-process')
   const long = whyLong(request, at)
   if (long !== null) return atPrimary(long)
+  const block = kinds !== null && kinds.length > 1 ? blockBehindReset(request, at) : null
+  if (block !== null) return needOfFirst(block, at)
   if (kinds !== null && beginsPlain(kinds, at)) {
     const reason =
       whyPlainStays(at) ??
@@ -77,6 +79,21 @@ function needOfFirst(request: Request, at: Situation): Verdict {
     return reason === null ? { need: 'read', changes: { movable: 'read-only' } } : atPrimary(reason)
   }
   return needOfStatements(request, at)
+}
+
+/**
+ * Pools send their reset together with the next plain BEGIN. Returns the batches from that BEGIN
+ * on, if the first batch can run wherever they do. A replica gets that batch alone, and the others
+ * are then placed anew.
+ */
+function blockBehindReset(request: Request, at: Situation): Request | null {
+  if (!beginsPlainLater(request.kinds, at)) return null
+  const first = request.firstBatch
+  const reset = first === request ? null : first.kindsOf(first.texts.named)
+  if (reset?.every(({ server, step }) => server === 'any' && step === null) !== true) return null
+  const rest = request.withMessages(request.messages.subarray(first.messages.length))
+  const block = rest.withKinds(rest.kindsOf(rest.texts.named))
+  return beginsPlain(block.kinds, at) ? block : null
 }
 
 /** Whether `needToBegin` gives a batch with just this statement any copy, and nothing to record. */
@@ -212,7 +229,7 @@ export function needInCluster({ messages }: Request, begins: boolean, at: Situat
 export function lacksIsolation(kinds: Kinds, begins: boolean, at: Situation): boolean {
   const matters = !begins
     ? leavesForSettings(kinds, at)
-    : beginsPlain(kinds, at)
+    : beginsPlain(kinds, at) || (kinds !== null && kinds.length > 1 && beginsPlainLater(kinds, at))
       ? at.routes.blockObstacle() === null
       : beginsReadOnly(kinds, at)
   return matters && at.routes.isolation.known() === null
@@ -245,6 +262,10 @@ export function longReasonOf(messages: Buffer): StayReason {
 
 function beginsPlain(kinds: Kinds, { traits }: Situation): boolean {
   return !traits.isReadOnly && kinds?.[0]?.isPlainBegin === true
+}
+
+function beginsPlainLater(kinds: Kinds, { traits }: Situation): boolean {
+  return !traits.isReadOnly && (kinds?.findIndex(({ isPlainBegin }) => isPlainBegin) ?? 0) > 0
 }
 
 function beginsReadOnly(kinds: Kinds, { traits, routes }: Situation): boolean {

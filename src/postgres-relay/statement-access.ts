@@ -13,7 +13,7 @@ import type { CodeEpoch } from '../engines/postgres/statements/code-catalog.ts'
 import { WRITE, type StatementKind } from '../engines/postgres/statements/statement-kinds.ts'
 import { StoredCode } from '../engines/postgres/statements/stored-code.ts'
 import { dependsOnStringSetting } from '../sql/lexer.ts'
-import { MOMENT, perShape, type Shape, shapeOf } from '../sql/postgres-shape.ts'
+import { hasMomentString, perShape, type Shape, shapeOf } from '../sql/postgres-shape.ts'
 import { NOW_VALUE, withoutTimeCalls } from './blocks/time-calls.ts'
 import { marksOf } from './state/statement-text.ts'
 
@@ -173,5 +173,5 @@ function withMarks(kind: StatementKind, sql: string): StatementKind {
   const isUnrepeatable = effect === 'setting' && (UNREPEATABLE.test(sql) || marksOf(sql).pins)
   if (isUnrepeatable) return { ...kind, tie: 'state' }
   if (NOW_VALUE.test(sql)) return { ...kind, tie: 'now' }
-  return tie === undefined && MOMENT.test(sql) ? { ...kind, tie: 'clock' } : kind
+  return tie === undefined && hasMomentString(sql) ? { ...kind, tie: 'clock' } : kind
 }

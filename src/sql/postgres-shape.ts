@@ -55,9 +55,11 @@ export function shapeOf(sql: string): Shape {
   return shape
 }
 
-/** Whether the SQL has a string such as `'now'`, whose time a prepared statement would keep. */
+/** Whether the SQL may have a string such as `'today'`. A name or a comment is no time. */
 export function hasMomentString(sql: string): boolean {
   if (!MOMENT.test(sql)) return false
+  // The session's encoding and settings decide where a string with a backslash ends.
+  if (sql.includes('\\')) return true
   const lexer = new SqlLexer(sql, 'postgres')
   while (lexer.next() !== null) if (lexer.kind === 'string' && MOMENT.test(lexer.text)) return true
   return false

@@ -2,12 +2,12 @@
  * A transaction block must always be able to leave its replica, which may lag or fail, and takes no
  * write. Only what is known to allow that runs there. Anything else moves the block first.
  */
-import { MOMENT } from '../../sql/postgres-shape.ts'
+import { hasMomentString, MOMENT } from '../../sql/postgres-shape.ts'
 import {
   ROLE_SETTING,
   type StatementKind,
 } from '../../engines/postgres/statements/statement-kinds.ts'
-import { textAt } from '../../postgres-protocol/wire/message-fields.ts'
+import { afterName, textAt } from '../../postgres-protocol/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../postgres-protocol/wire/message-splitter.ts'
 import { FrontendMessage } from '../../postgres-protocol/wire/message-types.ts'
 import type { StayReason } from '../../queries/routing/core/stay-reasons.ts'
@@ -49,9 +49,20 @@ export function whyBlockMoves(
   if (reason !== undefined) return reason === 'clock' ? clock : reason
   // A parameter may be 'now', or the name of a setting.
   const text = messages.toString('latin1')
-  if (readOnly !== 'all' && (readOnly === null ? MOMENT : NOW_VALUE).test(text)) return clock
+  const mayReadClock = readOnly !== 'all' && (readOnly === null ? MOMENT : NOW_VALUE).test(text)
+  if (mayReadClock && (readOnly !== null || hasMomentValue(messages, named))) return clock
   if (hidesSettings(kinds)) return 'needs-server'
   return ROLE_SETTING.test(text) ? 'needs-server' : null
+}
+
+/** Whether a word such as `today` stands in a string of the texts, or in a parameter. */
+function hasMomentValue(messages: Buffer, texts: MessageTexts['named']): boolean {
+  for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
+    if (messages[at] !== FrontendMessage.bind) continue
+    const start = afterName(messages, afterName(messages, at + MESSAGE_HEAD_BYTES))
+    if (MOMENT.test(messages.toString('latin1', start, messageEnd(messages, at)))) return true
+  }
+  return texts?.some(hasMomentString) ?? true
 }
 
 function fitsReplica(kind: StatementKind, readOnly: TimeReads | null): boolean {

@@ -35,6 +35,8 @@ export interface TextMarks {
   /** Whether it may have RESET, DISCARD or `SET … TO DEFAULT`. */
   readonly mayReset: boolean
   readonly resetsAll: boolean
+  /** Whether it is DISCARD ALL, with which a pool passes the session to its next user. */
+  readonly discardsAll: boolean
   /** The settings that it names. The server lists neither those of applications nor secret ones. */
   readonly settingNames: readonly string[]
   /** Whether it changes a setting of unknown name. */
@@ -101,6 +103,7 @@ export const UNKNOWN_TEXT: TextMarks = {
   hasLocalSet: false,
   mayReset: false,
   resetsAll: false,
+  discardsAll: false,
   settingNames: [],
   hasHiddenSetting: false,
   hasLastingState: false,
@@ -147,6 +150,7 @@ export function readMarks(text: string): TextMarks {
   marks.pins ||= marks.hasHiddenSetting || marks.hasLastingState
   marks.changesState ||= marks.pins
   if (DEALLOCATES.test(text)) marks.deallocates = marks.uses[0]?.name ?? null
+  marks.discardsAll = marks.resetsAll && commands.join() === 'discard'
   marks.isPlain = READS.has(commands.join()) && showsOnlyNames(marks)
   return marks
 }

@@ -259,6 +259,9 @@ export class Requests {
     if (pins ? !this.#deps.pin() : this.#session.tracker.mayPin(marks) && !this.#deps.mayPin())
       return false
     this.#session.tracker.handleText(marks, link)
+    // DISCARD ALL fails in a block, and behind another statement of its batch.
+    if (marks.discardsAll && !this.#expectsBlock && this.#session.batches.statements === 0)
+      link.isProcessKnown = false
     link.isProcessKnown ||= marks.asksProcess
     this.#bringLastval(marks)
     return true

@@ -10,6 +10,7 @@ import { collect } from '../../support/collect.ts'
 import { freePort } from '../../support/processes/free-port.ts'
 import { until } from '../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
+import { RawClient } from '../../support/processes/relay-server.ts'
 import { client as wire } from '../../support/postgres-messages.ts'
 import { WireSession } from '../../support/wire-session.ts'
 
@@ -305,6 +306,48 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
       expect((await client.query(SHOWN)).rows).toEqual([{ v: 'Europe/Oslo' }])
       expect(warnings).toEqual(warning === null ? [] : [expect.stringContaining(warning)])
     })
+  })
+
+  describe('with ordinary habits', () => {
+    it('go to the replica although a name or a comment is a word for a time', async () => {
+      const { client, ask, onReplica } = await connectTo('list')
+      await onReplica('BEGIN')
+      expect(await ask(`/* today */ ${PORT}, n AS today FROM notes -- not now`)).toBe(replica.port)
+      const { rows } = await client.query<{ v: string }>(`${PORT}, $1::date`, ['today'])
+      expect(Number(rows[0]?.v)).toBe(primary.port)
+      await ask('COMMIT')
+      await onReplica('BEGIN')
+      expect(await ask(`${PORT}, date 'today'`)).toBe(primary.port)
+    })
+
+    it('go to the replica again once DISCARD ALL has followed pg_backend_pid()', async () => {
+      const { ask, onReplica } = await connectTo('list')
+      await ask('BEGIN READ WRITE; SELECT pg_backend_pid() AS v')
+      await expect(ask('DISCARD ALL')).rejects.toMatchObject({ code: '25001' })
+      await ask('ROLLBACK')
+      expect(await ask(PORT)).toBe(primary.port)
+      await ask('DISCARD ALL')
+      await onReplica()
+    })
+
+    it.each([[['RESET ALL; DISCARD SEQUENCES']], [['DISCARD ALL', 'BEGIN']]])(
+      'go to the replica in one write with %j',
+      async (before) => {
+        const { raw } = await RawClient.open(nodes.get('list')!.port, {
+          user: 'mesh',
+          database: 'shop',
+        })
+        onTestFinished(() => raw.close())
+        await until('a read on the replica', async () => {
+          raw.send(...[...before, PORT].map(wire.query))
+          const lines = await raw.until('ReadyForQuery', before.length + 1)
+          expect(await raw.query('UPDATE notes SET n = n; ROLLBACK')).toContain(
+            'CommandComplete UPDATE 1',
+          )
+          return lines.includes(`DataRow ${replica.port}`)
+        })
+      },
+    )
   })
 
   it('do not take the one snapshot of a transaction at the replica', async () => {

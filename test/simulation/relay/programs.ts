@@ -23,6 +23,9 @@ export const PROGRAMS = {
   'its own writes at the level node': [level('node'), READ, write(1), READ],
 }
 
+/** A pool's reset comes in one write with the next block. */
+export const AFTER_RESET = [TENANT, 'RESET ALL &', 'BEGIN &', READ, write(1), 'COMMIT']
+
 /** Programs whose last batch has no Sync. */
 export const UNFINISHED = {
   'a prepared write': [READ, `a! ${write(1)} …`],

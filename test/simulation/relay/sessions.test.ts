@@ -3,7 +3,7 @@
  * layouts and orders for each program.
  */
 import { describe, expect, it } from 'vitest'
-import { LEVELS, NEIGHBOUR, PROGRAMS, READ, UNFINISHED } from './programs.ts'
+import { AFTER_RESET, LEVELS, NEIGHBOUR, PROGRAMS, READ, UNFINISHED } from './programs.ts'
 import { FAULTS, GOODBYES, runSessions, type Run } from './run-sessions.ts'
 import { sampleOf } from '../../support/sweeps.ts'
 
@@ -31,6 +31,7 @@ async function tryEachFault(programs: string[][], firstSeed: number) {
 describe('a relayed session stays right through any one fault', () => {
   for (const [seed, [name, program]] of Object.entries(PROGRAMS).entries())
     it(`with ${name}`, () => tryEachFault([program, NEIGHBOUR], seed))
+  it('with a reset before a pipelined block', () => tryEachFault([AFTER_RESET, NEIGHBOUR], 0))
   for (const [name, program] of Object.entries(LEVELS))
     it(`with ${name}`, () => tryEachFault([program], 0))
 })

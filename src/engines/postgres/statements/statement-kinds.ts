@@ -133,12 +133,8 @@ function kindOf(node: unknown, isWhole = false): StatementKind {
     case 'ExecuteStmt':
       return { ...SESSION, server: 'primary' }
     case 'DiscardStmt':
-      // Only the primary has what the session knows of sequences.
-      return {
-        ...SETTING,
-        shows: 'state',
-        server: tree['target'] === 'DISCARD_SEQUENCES' ? 'primary' : 'any',
-      }
+      // A session that discards its sequences at a replica returns to a primary that was reset.
+      return { ...SETTING, shows: 'state' }
     case 'FetchStmt':
       // A cursor has the snapshot of its DECLARE.
       return { ...CONTROL, usesCursor: true }
