@@ -3,11 +3,12 @@ import { spawn } from 'node:child_process'
 import { resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { createRandom, type Random, randomInteger, shuffle } from '../../src/base/core/random.ts'
+import type { MemberRecord } from '../../src/mesh/membership/core/types.ts'
 import { readFlags } from '../flags.ts'
 import { Fleet } from './fleet.ts'
 import { LabNetwork } from './network.ts'
 import { checkMachine, createFolder, removeFolder, removeLeftovers } from './ownership.ts'
-import { createMeshProgram, type Program } from './programs.ts'
+import { createMeshProgram, type Program, readMeshLine } from './programs.ts'
 
 const HOSTS = 5
 /** Every other host is started with this one as its seed. */
@@ -70,7 +71,7 @@ export async function runLab(args: readonly string[]): Promise<number> {
 }
 
 function programOf(folder: string, old: string | undefined): Program {
-  const program = createMeshProgram(folder, HOSTS)
+  const program = { ...createMeshProgram(folder, HOSTS), read: readerOfNewestIdentities() }
   if (old === undefined) return program
   return {
     ...program,
@@ -78,6 +79,19 @@ function programOf(folder: string, old: string | undefined): Program {
       const command = program.command(host, addresses)
       return host < HOSTS - OLD_HOSTS ? command : command.with(1, resolve(old, 'bin', 'rdb.js'))
     },
+  }
+}
+
+/** Late news of the replaced seed says nothing about the machine that has its name now. */
+function readerOfNewestIdentities(): Program['read'] {
+  const newest = new Map<number, Pick<MemberRecord, 'peerId' | 'datagramEpoch'>>()
+  return (line) => {
+    const said = readMeshLine(line)
+    if (said === null) return null
+    const { record } = (JSON.parse(line) as { event: { record: MemberRecord } }).event
+    const known = newest.get(said.about) ?? record
+    if (known.datagramEpoch <= record.datagramEpoch) newest.set(said.about, record)
+    return newest.get(said.about)?.peerId === record.peerId ? said : null
   }
 }
 
