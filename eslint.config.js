@@ -1,4 +1,5 @@
 import stylistic from '@stylistic/eslint-plugin'
+import regexp from 'eslint-plugin-regexp'
 import tseslint from 'typescript-eslint'
 
 const clockAndChance = [
@@ -72,6 +73,16 @@ export default tseslint.config(
           message: 'Node 22 loses timeouts there. Use anySignal() of base/any-signal.ts.',
         },
       ],
+    },
+  },
+  {
+    // A node has one thread, so one slow match stops all of its clients. These rules miss some
+    // repeated groups, such as one that skips comments: read SQL with src/sql/lexer.ts.
+    files: ['src/**/*.ts'],
+    plugins: { regexp },
+    rules: {
+      'regexp/no-super-linear-backtracking': ['error', { report: 'potential' }],
+      'regexp/no-super-linear-move': 'error',
     },
   },
   {

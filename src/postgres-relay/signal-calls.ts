@@ -11,7 +11,7 @@ import { withoutComments } from '../sql/statements.ts'
 const CALL =
   /^select\s+(?:\*\s*from\s+)?(?:pg_catalog\.)?(pg_(?:cancel|terminate)_backend)\s*\(([\w\s$':]+|\s*cast\s*\(([\w\s$']+)\sas\s+\w+\s*\)\s*)\)(\s*(?:as\s+)?(?:\w+|"[^"]+"))?\s*;?$/i
 const NUMBER = /^\s*(?:\$(\d+)|(\d+)|'(\d+)')(?:\s*::\s*\w+)?\s*$/
-const ONLY_BEGIN = /^\s*begin[\w\s,]*;?\s*$/i
+const ONLY_BEGIN = /^\s*begin[\w\s,]*(?:;\s*)?$/i
 
 export interface SignalCall {
   readonly name: string

@@ -185,7 +185,8 @@ export class StatementRuns {
     if (run === undefined) return
     if (WRITES.test(tag) || this.#isCopyIn) run.access = 'write'
     else if (!run.isAnswered && READS.test(tag)) run.access = 'read'
-    if (!this.#isCopyIn && RETURNS_ROWS.test(tag)) run.rows += Number(/\d+$/.exec(tag)?.[0] ?? 0)
+    if (!this.#isCopyIn && RETURNS_ROWS.test(tag))
+      run.rows += Number(/(?<!\d)\d+$/.exec(tag)?.[0] ?? 0)
     this.#mayCommitWrite = tag !== 'ROLLBACK' && (this.#mayCommitWrite || run.access === 'write')
     if (tag === 'COMMIT') this.#handleCommit()
     this.hasWritten = tag !== 'COMMIT' && (this.hasWritten || run.access === 'write')

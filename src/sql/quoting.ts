@@ -15,7 +15,7 @@ export function nameValue(token: string): string {
 }
 
 /** A doubled quote, or the gap before the continuation of a string. */
-const INNER_QUOTES = /'(?:--[^\n\r]*|[^'])*'/g
+const INNER_QUOTES = /'(?:--[^\n\r]*[\n\r]|[^'-])*'/g
 const INNER_QUOTES_OR_ESCAPE = new RegExp(
   String.raw`${INNER_QUOTES.source}|\\(?:(x[\da-fA-F]{1,2}|u[\da-fA-F]{4}|U[\da-fA-F]{8})|([0-7]{1,3})|([^]))`,
   'g',

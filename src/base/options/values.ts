@@ -104,7 +104,11 @@ function isHost(value: string): boolean {
 /** Hides passwords and invitations in a text for people, also where they are mistyped. */
 export function maskPasswords(text: string): string {
   return text
-    .replace(/((?:\/\/|postgres(?:ql)?:\/?)[^\s:@/"]*):[^\s"]*@/gi, '$1:…@')
+    .replace(
+      /((?:\/\/|postgres(?:ql)?:\/?)[^\s:@/"]*):([^\s"]*)/gi,
+      (url, user: string, rest: string) =>
+        rest.includes('@') ? `${user}:…${rest.slice(rest.lastIndexOf('@'))}` : url,
+    )
     .replace(/(\b(?:ssl)?(?:pas+w(?:or)?d|pwd)=)[^\s&"]*/gi, '$1…')
     .replace(/invite-[\w-]{48,}/g, 'invite-…')
 }

@@ -63,7 +63,8 @@ function misfitError(misfit: string, row: number, columns: readonly LoadedColumn
   const colon = misfit.indexOf(':')
   const { name, type, targetType } = columns[Number(misfit.slice(0, colon))] as LoadedColumn
   const text = misfit.slice(colon + 1)
-  const value = /^DECIMAL.*\)$/.test(type) && text.includes('.') ? text.replace(/\.?0*$/, '') : text
+  const value =
+    /^DECIMAL.*\)$/.test(type) && text.includes('.') ? text.replace(/\.?(?<!0)0*$/, '') : text
   return new MeshError(
     'ERR_TABLE_FILE',
     `row ${row}: the value ${JSON.stringify(value)} of column ${name} cannot be loaded as ${targetType} without a change`,

@@ -86,7 +86,7 @@ function nameOfPath(path: string, cwd: string): string {
   const absolute = resolve(cwd, path)
   const name = basename(absolute)
   const isFolder = statSync(absolute, { throwIfNoEntry: false })?.isDirectory() === true
-  return cleanName(isFolder ? name : name.replace(/(?<=.)\..*$/, ''))
+  return cleanName(isFolder ? name : name.replace(/(?<=.)\..*/s, ''))
 }
 
 function cleanName(text: string): string {

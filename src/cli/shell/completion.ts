@@ -10,6 +10,8 @@ BEGIN COMMIT ROLLBACK TRANSACTION READ ONLY DESCRIBE EXPLAIN ANALYZE SHOW TABLES
 
 const name = `(?:"(?:[^"]|"")*"|[\\p{L}_][\\p{L}\\p{N}_$]*)`
 const lastWord = new RegExp(
+  // The text is one line that the user is typing.
+  // eslint-disable-next-line regexp/no-super-linear-move
   `(?:(${name}(?:\\.${name})?)\\.)?("[^"]*|[\\p{L}_][\\p{L}\\p{N}_$]*)?$`,
   'u',
 )

@@ -55,10 +55,10 @@ export function dotCommand(
   line: string,
   { isInStatement }: { isInStatement: boolean },
 ): string | null {
-  const text = line.replace(/[\s;]+$/, '').trimStart()
+  const text = line.replace(/(?<![\s;])[\s;]+$/, '').trimStart()
   if (isInStatement && !text.startsWith('\\')) return null
   if (text.startsWith('.')) return text
-  const [, word = '', argument = ''] = /^(\S+)\s*([^]*)$/.exec(text) ?? []
+  const [, word = '', argument = ''] = /^(\S+)\s*([^]*)/.exec(text) ?? []
   if (/^use [\w-]+$/i.test(text)) return `.use ${argument}`
   if (!word.startsWith('\\')) return argument === '' ? (aliases[word.toLowerCase()] ?? null) : null
   // psql's `+` asks for more details.

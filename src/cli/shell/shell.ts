@@ -96,7 +96,7 @@ export class Shell {
     text: string,
     { line, signal }: { readonly line: number; readonly signal: AbortSignal },
   ): Promise<number | null> {
-    const [, name = '', argument = ''] = /^(\S*)\s*([^]*)$/.exec(text) ?? []
+    const [, name = '', argument = ''] = /^(\S*)\s*([^]*)/.exec(text) ?? []
     if (name === '.quit' || name === '.exit') return null
     try {
       await this.#command(name, argument, signal)

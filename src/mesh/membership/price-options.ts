@@ -21,7 +21,7 @@ const priceTo: Form<Prices['perGbTo'][number]> = {
   placeholder: 'datacenter=price',
   allowed: 'a datacenter and a price, such as us-east=0.09',
   read: (value) => {
-    const [, datacenter, amount] = (typeof value === 'string' && /^(.*)=(.*)$/.exec(value)) || []
+    const [, datacenter, amount] = (typeof value === 'string' && /^(.*)=([^=]*)$/.exec(value)) || []
     const perGb = price.read(amount, '.')
     return isLabel(datacenter) && perGb !== null ? { datacenter, perGb } : null
   },

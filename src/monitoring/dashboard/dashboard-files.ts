@@ -46,7 +46,7 @@ function withOneStyleSheet(files: DashboardFiles): DashboardFiles {
   const styles: Buffer[] = []
   const html = page.body
     .toString('utf8')
-    .replace(/ *<link rel="stylesheet" href="([^"]+)" \/>\n/g, (_, path: string) => {
+    .replace(/(?<! ) *<link rel="stylesheet" href="([^"]+)" \/>\n/g, (_, path: string) => {
       styles.push(files.get(path)?.body ?? Buffer.alloc(0))
       return ''
     })
@@ -98,7 +98,7 @@ function resolveImports(script: Buffer, modules: ReadonlyMap<string, LibraryFile
   const text = script
     .toString('utf8')
     .replace(
-      /(\b(?:from|import)\s*\(?\s*)(['"])([a-z][\w-]*)\2/g,
+      /(\b(?:from|import)\s*(?:\(\s*)?)(['"])([a-z][\w-]*)\2/g,
       (whole, start: string, quote: string, name: string) => {
         const library = modules.get(name)
         return library === undefined ? whole : `${start}${quote}${library[0]}${quote}`

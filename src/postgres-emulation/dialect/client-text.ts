@@ -100,7 +100,7 @@ function missingFunction(name: string, { typed, warnings = [] }: StatementPlan):
 export function errorOfPlan(error: unknown, plan: StatementPlan): unknown {
   if (!(error instanceof MeshError && error.code === 'ERR_SQL' && isLimitOfDuckDb(error, plan)))
     return withClientPosition(error, plan)
-  const mismatched = /No function matches [^']*'(\w+)\(/
+  const mismatched = /No function matches [^']{0,100}'(\w+)\(/
     .exec(error.message)?.[1]
     ?.replace('quantile', 'percentile')
   const isUnchecked =

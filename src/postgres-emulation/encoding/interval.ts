@@ -16,7 +16,7 @@ const MICROS: Readonly<Record<string, bigint>> = {
   microsecond: 1n,
 }
 const UNIT =
-  /([+-]?\d+) (year|month|mon|week|day|hour|minute|min|second|sec|millisecond|microsecond)s?\b/g
+  /([+-]?(?<!\d)\d+) (year|month|mon|week|day|hour|minute|min|second|sec|millisecond|microsecond)s?\b/g
 const CLOCK = /(?:^|\s)([+-]?)(\d+):(\d\d)(?::(\d\d)(?:\.(\d{1,6})\d*)?)?$/
 
 /**
@@ -70,7 +70,7 @@ export function intervalText({ months, days, micros }: Interval): string {
 export function isoIntervalText({ months, days, micros }: Interval): string {
   const part = (count: number | bigint | string, unit: string): string =>
     Number(count) === 0 ? '' : `${count}${unit}`
-  const seconds = (Number(micros % 60_000_000n) / 1e6).toFixed(6).replace(/\.?0+$/, '')
+  const seconds = (Number(micros % 60_000_000n) / 1e6).toFixed(6).replace(/\.?(?<!0)0+$/, '')
   const date = part(Math.trunc(months / 12), 'Y') + part(months % 12, 'M') + part(days, 'D')
   const time =
     part(micros / 3_600_000_000n, 'H') +
@@ -85,7 +85,7 @@ function clockText(micros: bigint): string {
   const seconds = micros / 1_000_000n
   const fraction = String(micros % 1_000_000n)
     .padStart(6, '0')
-    .replace(/0+$/, '')
+    .replace(/(?<!0)0+$/, '')
   const clock = `${two(seconds / 3_600n)}:${two((seconds / 60n) % 60n)}:${two(seconds % 60n)}`
   return fraction === '' ? clock : `${clock}.${fraction}`
 }

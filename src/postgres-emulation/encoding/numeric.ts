@@ -61,5 +61,5 @@ export function readNumeric(bytes: Buffer): string {
 
 /** Removes the zeros that a fixed scale adds. `text` has a decimal point. */
 export function withoutPadding(text: string): string {
-  return text.replace(/\.?0*$/, '')
+  return text.replace(/\.?(?<!0)0*$/, '')
 }

@@ -170,8 +170,9 @@ function describeError(error: unknown): Described {
   const remedy = details['reason'] === 'text-column' ? nextStep : undefined
   if (violation !== null) return { ...violation, hint: remedy }
   const [first = '', ...rest] = message.split('\n')
+  const ends = endsOf(message)
   return {
-    code: KINDS[String(kind)]?.find(([pattern]) => pattern.test(message))?.[1] ?? '42000',
+    code: KINDS[String(kind)]?.find(([pattern]) => pattern.test(ends))?.[1] ?? '42000',
     message: first.replace(/^[A-Z][A-Za-z ]* Error: /, ''),
     // The general hint would only repeat that the statement is wrong.
     hint:
@@ -180,4 +181,11 @@ function describeError(error: unknown): Described {
       (nextStep.startsWith(ERRORS.ERR_SQL.nextStep) ? undefined : nextStep),
     position: typeof position === 'number' ? position : undefined,
   }
+}
+
+/** A message may quote a client's text of any length, on which the patterns would be slow. */
+function endsOf(message: string): string {
+  const endLength = 2048
+  if (message.length <= 2 * endLength) return message
+  return message.slice(0, endLength) + message.slice(-endLength)
 }

@@ -45,7 +45,7 @@ const FORMS: ReadonlyArray<readonly [RegExp, Read]> = [
     ([, message = '']) => ({ code: '0A000', message, names: {} }),
   ],
   [
-    /^Constraint Error: NOT NULL constraint failed: "?(.*?)"?\."?(.*?)"?$/,
+    /^Constraint Error: NOT NULL constraint failed: "?([^.\n]*?)"?\."?(.*?)"?$/,
     ([, t, c]) => ({
       code: '23502',
       message: `null value in column "${c}" of relation "${t}" violates not-null constraint`,

@@ -32,7 +32,8 @@ const NAMES = `*.* role session_authorization seed
 /** Returns the pattern for a list of names between spaces, in which `*` stands for anything. */
 export function patternOf(names: string): RegExp {
   const choices = names.trim().replaceAll('.', '\\.').replaceAll('*', '.*').split(/\s+/)
-  return new RegExp(`^(?:${choices.join('|')})$`)
+  // A name with a line break fails at once, and not after each `*` has tried every length.
+  return new RegExp(`^(?=.*$)(?:${choices.join('|')})$`)
 }
 
 const HARMLESS = patternOf(NAMES)

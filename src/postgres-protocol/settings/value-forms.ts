@@ -82,7 +82,7 @@ export const duration: ValueForm = (value, name) => {
 
 /** Parses a duration; returns null for any other text. */
 export function readMs(value: string): number | null {
-  const found = /^\s*([+-]?\d{1,15}(?:\.\d+)?)\s*(us|ms|s|min|h|d)?\s*$/.exec(value)
+  const found = /^\s*([+-]?\d{1,15}(?:\.\d+)?)\s*(?:(us|ms|s|min|h|d)\s*)?$/.exec(value)
   if (found === null) return null
   return Math.round(Number(found[1]) * UNITS_MS[(found[2] ?? 'ms') as keyof typeof UNITS_MS])
 }

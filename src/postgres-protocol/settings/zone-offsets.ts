@@ -84,7 +84,7 @@ export function offsetText(seconds: number): string {
   const parts = [size / 3_600, (size / 60) % 60, size % 60].map((part) =>
     String(Math.floor(part)).padStart(2, '0'),
   )
-  return (seconds < 0 ? '-' : '+') + parts.join(':').replace(/(?::00)+$/, '')
+  return (seconds < 0 ? '-' : '+') + parts.join(':').replace(/(?::00){1,2}$/, '')
 }
 
 /** Parses an offset such as `+05:30` or `-00:43:08`. An empty text means UTC. */

@@ -116,7 +116,7 @@ export function lastvalStatement(value: string): string {
   return `DO $$BEGIN PERFORM pg_catalog.lastval(); EXCEPTION WHEN OTHERS THEN BEGIN ${create}; EXCEPTION WHEN OTHERS THEN NULL; END; END$$`
 }
 
-const BARE_LASTVAL = /^\s*select\s+(?:pg_catalog\.)?lastval\s*\(\s*\)\s*;?\s*$/i
+const BARE_LASTVAL = /^\s*select\s+(?:pg_catalog\.)?lastval\s*\(\s*\)\s*(?:;\s*)?$/i
 
 /**
  * Returns a query that answers a bare `SELECT lastval()` with the value; null for other texts. It

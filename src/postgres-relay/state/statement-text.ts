@@ -84,7 +84,7 @@ const SETS_SEED = /^set\s+(?:\w+\s+)?"?seed\b|\bset_config"?\s*\(\s*'seed'/i
 const CALL = /\b[a-z_][\w$]{0,62}"?\s?\(/gi
 /** A program that lists the other sessions learns nothing about its own. */
 const ASKS_PROCESS = /\bpg_backend_pid(?<!(?:<>|!=)\s?(?:pg_catalog\.)?pg_backend_pid)/i
-const DEALLOCATES = /^\s*deallocate\s+(?:prepare\s+)?(?:\w+|"\w+")\s*;?\s*$/i
+const DEALLOCATES = /^\s*deallocate\s+(?:prepare\s+)?(?:\w+|"\w+")\s*(?:;\s*)?$/i
 const RESETS = wordsOf('reset discard')
 
 type Marks = { -readonly [Key in keyof TextMarks]: TextMarks[Key] }

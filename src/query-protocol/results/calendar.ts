@@ -54,7 +54,7 @@ export function timeText(value: bigint, unit: TimeUnit): string {
         fraction
           .toString()
           .padStart(unit === 'nanosecond' ? 9 : 6, '0')
-          .replace(/0+$/, ''))
+          .replace(/(?<!0)0+$/, ''))
   )
 }
 

@@ -48,7 +48,7 @@ export function escapeFormula(field: string): string {
   return /^[=+\-@\t\r\n＝＋－＠]/.test(field) && !numberForm.test(field) ? `'${field}` : field
 }
 
-const numberForm = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i
+const numberForm = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i
 
 function quoted(field: string): string {
   return field === '' || /[",\r\n]/.test(field) ? `"${field.replaceAll('"', '""')}"` : field

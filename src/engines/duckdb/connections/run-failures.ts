@@ -25,7 +25,7 @@ const LOGGED_CHARS_MAX = 1_000
 const ABOUT_TEXT =
   /^Binder Error: .*\bVARCHAR\b|^(?:Conversion|Invalid Input) Error: .*(?:string|text|field (?:format|value))/
 const ADVICE =
-  /(?: You might need to add| In order to select one| - an explicit cast is|\s+Candidate functions)[^]*/
+  /(?: You might need to add| In order to select one| - an explicit cast is|(?<!\s)\s+Candidate functions)[^]*/
 
 export interface RunFailuresDeps {
   readonly engine: Pick<DuckDbEngine, 'database' | 'kind' | 'role' | 'isReadOnly'>

@@ -26,7 +26,7 @@ interface Opened {
 /** Removes the links that a kill during an attach has left in a database's spill folder. */
 export async function removeLeftLinks(folder: string): Promise<void> {
   for (const name of (await readdir(folder, { recursive: true }).catch(ignoreMissing)) ?? [])
-    if (/^state-\d+.\d+\.duckdb(?:\.wal)?$/.test(name))
+    if (/^state-\d+[/\\]\d+\.duckdb(?:\.wal)?$/.test(name))
       await rm(join(folder, name), { force: true })
 }
 

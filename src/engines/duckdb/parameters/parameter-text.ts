@@ -70,7 +70,7 @@ function dateText([, sign, year, rest]: readonly (string | undefined)[]): string
 }
 
 function clockText(clock: string, fraction: string | undefined, digits: number): string | null {
-  const kept = fraction?.replace(/0+$/, '') ?? ''
+  const kept = fraction?.replace(/(?<!0)0+$/, '') ?? ''
   if (kept.length > digits) return null
   return kept === '' ? clock : `${clock}.${kept}`
 }

@@ -59,7 +59,7 @@ export function unscaled(type: DuckDBDecimalType, value: QueryValue): bigint {
     typeof text === 'string' ? /^(-?)([0-9]{1,64})(?:\.([0-9]{1,64}))?$/.exec(text) : null
   if (match === null) throw unfit(type, value)
   const [, sign, whole, fraction = ''] = match
-  const kept = fraction.replace(/0+$/, '')
+  const kept = fraction.replace(/(?<!0)0+$/, '')
   const digits = BigInt(`${whole}${kept.padEnd(type.scale, '0')}`)
   if (kept.length > type.scale || digits >= 10n ** BigInt(type.width))
     throw new UnfitValue(

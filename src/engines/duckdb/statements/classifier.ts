@@ -79,7 +79,7 @@ const OTHER_STATEMENT: Inspection = {
 /** Returns the text that the parser gets for a statement, or for its part after a prefix. */
 type Shorten = (sql: string) => string
 
-const SHORT_LIMIT = /\blimit\s+\d{1,3}\s*;?\s*$/i
+const SHORT_LIMIT = /\blimit\s+\d{1,3}\s*(?:;\s*)?$/i
 
 /** Whether a read yields fewer rows than one DuckDB chunk holds. */
 export function isShort({ yieldsOneRow, isLimited }: Inspection, sql: string): boolean {

@@ -56,8 +56,9 @@ export class TableUseReader {
     if (known !== undefined) return known
     if (kindOfWrite({ sql }) !== 'rows') return usesOfDefinition(sql)
     if (sql.length > PARSED_CHARACTERS_MAX) return usesByNames(sql)
+    const change = sql.replace(/(?<![\s;])(\s*);[\s;]*$/, '$1')
     // DuckDB gives the tree of a change only inside a query.
-    const tree = await this.#parse(`WITH "${WRAPPER}" AS (${sql.replace(/;[\s;]*$/, '')}) SELECT 1`)
+    const tree = await this.#parse(`WITH "${WRAPPER}" AS (${change}) SELECT 1`)
     const uses = tree.error ? usesByNames(sql) : usesInTree(tree)
     this.#known.set(sql, uses)
     return uses

@@ -30,7 +30,7 @@ export function mergeExamples(a: CellExamples, b: CellExamples, isText: boolean)
 }
 
 function twinsAmong(fractions: readonly string[]): string[] | null {
-  const groups = Map.groupBy(fractions, (cell) => cell.replace(/0+$/, ''))
+  const groups = Map.groupBy(fractions, (cell) => cell.replace(/(?<!0)0+$/, ''))
   const twins = [...groups.values()].find((cells) => cells.length > 1)
   return twins?.sort().slice(0, 2) ?? null
 }

@@ -36,6 +36,11 @@ export function padded(pattern: string): string {
   return ` *(?:${pattern}) *`
 }
 
+/** Matches a whole cell in linear time, also if the pattern may end in a run of spaces. */
+export function paddedCell(pattern: string): RegExp {
+  return new RegExp(`^ *(?:${pattern})(?:(?<! ) +)?$`)
+}
+
 const WHOLE_CELLS = new WeakMap<CellFormat, RegExp>()
 
 export function wholeCell(format: CellFormat): RegExp {

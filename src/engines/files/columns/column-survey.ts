@@ -4,7 +4,14 @@
  */
 import { GAPS } from '../words/tokens.ts'
 import { FIRST_CELLS_MAX, FRACTIONS_MAX } from './cell-examples.ts'
-import { type CellFormat, fits, matchesInSql, padded, surelyFits } from './cell-format.ts'
+import {
+  type CellFormat,
+  fits,
+  matchesInSql,
+  padded,
+  paddedCell,
+  surelyFits,
+} from './cell-format.ts'
 import { isMissing, isOneOf } from './cell-formats.ts'
 import { type ColumnEvidence, mayBeDecimal } from './column-evidence.ts'
 import { OTHER_MINUS, withPlainMinus } from './minus-signs.ts'
@@ -12,10 +19,8 @@ import { isMissingMark, withoutPadding } from './missing-marks.ts'
 import { NOT_FINITE } from './number-formats.ts'
 
 /** Matches all cells of the built-in formats of numbers and dates, and similar ones. */
-const FIGURE = padded(
-  `[-+$€£]{0,2}[.,]?[0-9][-+0-9.,:/eET${GAPS}]*(?:[%Z$€£]|UTC|[AaPp][Mm])?|[0-9]{1,2}[- ][A-Za-z]{3}[- ][-0-9.:T ]+(?:[AaPp][Mm])?|${NOT_FINITE}|${OTHER_MINUS}|[Tt]rue|TRUE|[Ff]alse|FALSE`,
-)
-const IS_FIGURE = new RegExp(`^(?:${FIGURE})$`)
+const FIGURE = `[-+$€£]{0,2}[.,]?[0-9][-+0-9.,:/eET${GAPS}]*(?:[%Z$€£]|UTC|[AaPp][Mm])?|[0-9]{1,2}[- ][A-Za-z]{3}[- ][-0-9.:T ]+(?:[AaPp][Mm])?|${NOT_FINITE}|${OTHER_MINUS}|[Tt]rue|TRUE|[Ff]alse|FALSE`
+const IS_FIGURE = paddedCell(FIGURE)
 const WORD_LENGTH_MAX = 80
 
 /** The SQL that converts a cell. */
@@ -174,7 +179,7 @@ export class ColumnSurvey {
     const kinds = this.#mayBeWord
       ? `WHEN ascii(${cell}) BETWEEN 65 AND 122 AND ascii(${cell}) NOT IN (73, 78, 92, 105, 110) AND NOT (${mayBeTruth}) THEN ${word}
          WHEN ${isMissing(cell)} THEN ${news}
-         WHEN ${matchesInSql(cell, FIGURE)} THEN ${figure} ELSE ${word}`
+         WHEN ${matchesInSql(cell, padded(FIGURE))} THEN ${figure} ELSE ${word}`
       : `ELSE ${figure}`
     return `CASE ${start} ${misfits.join(' ')} ${kinds} END`
   }

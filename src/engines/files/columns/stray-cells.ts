@@ -20,7 +20,7 @@ export async function hasStrayCells(
   const isHeader = header.map((cell, index) =>
     cell === ''
       ? `nullif(c${index}, '') IS NULL`
-      : `trim(c${index}, chr(65279) || '"') = ${sqlString(cell.replace(/^"+|"+$/g, ''))}`,
+      : `trim(c${index}, chr(65279) || '"') = ${sqlString(cell.replace(/^"+|(?<!")"+$/g, ''))}`,
   )
   const sql = `SELECT 1 FROM ${source} WHERE ${isHeader.join(' AND ')} LIMIT 1`
   return (await strings(await duckdb.query(connection, sql))).length > 0

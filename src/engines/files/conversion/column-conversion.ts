@@ -32,7 +32,7 @@ export function readingsOf(
 function misfitReason(cell: string): string {
   const shown = `"${cell.slice(0, CELL_LENGTH_MAX)}"`
   if (/^ *[<>≤≥~]|\d\+$/.test(cell)) return `${shown} is a bound or an estimate, not a value`
-  if (/^ *\(.*\d.*\) *$/.test(cell) && !mayBracketsNegate(cell))
+  if (/^ *\([^\d\n\r]*\d.*\) *$/.test(cell) && !mayBracketsNegate(cell))
     return `the brackets of ${shown} may be a minus or a remark`
   if (/^\P{L}?(?<!\d)0\d+\D*$/u.test(cell)) return `${shown} would lose its leading zero`
   return `${shown} is not a number with a plain unit, a time, or a date with a full year`

@@ -17,7 +17,7 @@ import { ColumnConversion, readingsOf } from './column-conversion.ts'
 
 /** The first cells tell a column of words from one whose owner expects a conversion. */
 const SAMPLE_CELLS = 100
-const LIKE_VALUE = /^\P{L}*\d\P{L}*(?:\p{L}+\P{L}*)?$|^\p{L}+\P{L}*\d$/u
+const LIKE_VALUE = /^[^\p{L}\d]*\d\P{L}*(?:\p{L}+\P{L}*)?$|^\p{L}+\P{L}*\d$/u
 /** The kinds of notices that explain why a column is text. */
 const ABOUT_TEXT = /-text$|^(?:ambiguous|mixed)-|^types-differ$/
 

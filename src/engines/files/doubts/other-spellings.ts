@@ -19,7 +19,7 @@ const WRITTEN: ReadonlyArray<readonly [type: RegExp, example: string]> = [
   [/^(?:\w*INT|DOUBLE|FLOAT|DECIMAL)/, '12'],
 ]
 const CASTABLE =
-  /^(?:[-+]?[\d.]+(?:e[-+]?\d+)?|\d{4}[-/]\d\d?[-/]\d\d?(?:[ T][\d:.]+.*)?|\d\d?:\d\d[\d:.]*)$/i
+  /^(?:[-+]?[\d.]+(?:e[-+]?\d+)?|\d{4}[-/]\d\d?[-/]\d\d?(?:[ T][\d:.].*)?|\d\d?:\d\d[\d:.]*)$/i
 
 export function exampleOfType(type: string): string[] {
   return (

@@ -1,6 +1,7 @@
 /** DuckDB's functions, by their effect on text. Any other passes its text on. */
 
-const oneOf = (...patterns: readonly string[]): RegExp => new RegExp(`^(?:${patterns.join('|')})$`)
+const oneOf = (...patterns: readonly string[]): RegExp =>
+  new RegExp(`^(?:${patterns.join('|')})$`, 's')
 
 /** Functions that compare the values of their arguments. */
 export const ORDERS = oneOf(
@@ -43,4 +44,4 @@ export const SEARCHES: ReadonlyMap<string, string> = new Map([
   ['regexp_full_match', '#'],
 ])
 /** Types that keep text, or may have it inside. */
-export const TEXT_TYPE = /^(?:.*char.*|text|string|json|variant|blob|bytea)$/
+export const TEXT_TYPE = /char|^(?:text|string|json|variant|blob|bytea)$/

@@ -17,9 +17,9 @@ export interface Measure {
 
 /** Hashes, phone numbers, network addresses and other identifiers. */
 const CODE =
-  /^(?:(?=.*[a-f].*\d)[\da-f:-]{8,}|0\d{2,}[-\d /]*|\+\d[-\d ()]{7,}|(?:1[- ])?\(?\d{3}[-.) ]+\d{3}[-. ]\d{4}.*|(?!\d+(?:\.\d{3})+$)(?:\d+\.){3}\d+|(?=.*\d{3})\d+(?:-\d+){3,}|\d{39,})$|@|:\/\//i
+  /^(?:(?=[\d:-]*[a-f]\D*\d)[\da-f:-]{8,}|0\d\d[-\d /]*|\+\d[-\d ()]{7,}|(?:1[- ])?\(?\d{3}[-.) ]+\d{3}[-. ]\d{4}.*|(?!\d+(?:\.\d{3})+$)(?:\d+\.){3}\d+|(?=.*\d{3})\d+(?:-\d+){3,}|\d{39,})$|@|:\/\//i
 /** A numbered label such as `2-HIGH` or `3. Won`, or the name of a file. */
-const LABEL = /^\d+(?: ?[-:)_] ?|\. ?)\p{L}{3,}\D*$/u
+const LABEL = /^\d+(?: ?[-:)_] ?|\. ?)\p{L}{3}\D*$/u
 /** These words make a quantity of what would pass for a label or an address. */
 export const UNIT = /\b(?:year|quarter|month|week|day|hour|minute|euro|dollar|ft|feet)s?\b/i
 const YEAR = /^(?:1[3-9]|2[015])\d\d$/

@@ -86,7 +86,7 @@ export function fitsPattern(
 /** Keeps the order of the parts and the signs between them: `w n, Y` for `Sep 28, 2019`. */
 function dateForm(cell: string): string {
   return withAsciiDigits(cell)
-    .replace(/(?<=\d)(?:er|º)\b|(?<=:\d\d(?:\.\d+)? ?(?:GMT|UTC)?)[-+]\d\d:?\d\d\b.*/g, '')
+    .replace(/(?<=\d)(?:er|º)\b|[-+](?<=:\d\d(?:\.\d+)? ?(?:GMT|UTC)?[-+])\d\d:?\d\d\b.*/g, '')
     .replace(/[\p{L}\p{M}]+\.?(?:[-, '’]*[\p{L}\p{M}]+\.?)*/gu, 'w')
     .replace(/\d+/g, (digits) => (/^[12]\d{3}$/.test(digits) ? 'Y' : 'n'))
 }
@@ -136,7 +136,7 @@ function habitsOf(cell: string, isDate: boolean): Habit[] {
   const padding: Habit = [`padding of ${cell.trim()}`, cell]
   if (isDate) {
     const form = dateForm(text)
-    const zeros = (text.match(/(?<!:\d\d\.\d*)\d+/g) ?? []).flatMap((digits, at): Habit[] =>
+    const zeros = (text.match(/(?<!\d|:\d\d\.)\d+/g) ?? []).flatMap((digits, at): Habit[] =>
       /^0?\d$/.test(digits) ? [[`zero ${at} of ${form}`, String(digits.length)]] : [],
     )
     return [padding, ...zeros]

@@ -19,7 +19,7 @@ const REGULAR_MIN = 0.55
 const RAGGED_WEIGHT = 0.6
 /** So many equally divided lines below an undivided one may be a table with a title. */
 const DIVIDED_LINES_MIN = 3
-const DECIMAL_COMMA = /^ *[-+]?[0-9]{1,3}(?:[0-9]*|(?:[. ][0-9]{3})*),[0-9]+ *[%€]? *$/
+const DECIMAL_COMMA = /^ *[-+]?(?:[0-9]+|[0-9]{1,3}(?:[. ][0-9]{3})+),[0-9]+ *(?:[%€] *)?$/
 
 export interface TextStart {
   /** The first lines of the text. */

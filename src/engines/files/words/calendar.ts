@@ -108,7 +108,7 @@ function addWords(words: Map<string, Meanings>, format: Intl.DateTimeFormat): vo
           meanings[type].add(facts[type])
         else meanings.isFiller = true
       }
-      before = type === 'literal' ? (/\p{L}+$/u.exec(value)?.[0] ?? '') : ''
+      before = type === 'literal' ? (/(?<!\p{L})\p{L}+$/u.exec(value)?.[0] ?? '') : ''
     }
   }
 }

@@ -103,7 +103,7 @@ const ISO_DATE = /^(\d{4}-\d\d-\d\d)?T?(?:(\d\d:\d\d:\d\d)(\.\d{1,6})?)?Z?$/
 /** Reads a date in ISO 8601, which some programs write instead of a number. */
 export function isoValue(stored: string): CellValue {
   const [, day, clock, fraction = ''] = ISO_DATE.exec(stored) ?? []
-  const time = clock === undefined ? undefined : clock + fraction.replace(/\.?0*$/, '')
+  const time = clock === undefined ? undefined : clock + fraction.replace(/\.?(?<!0)0*$/, '')
   if (day === undefined)
     return time === undefined ? { kind: 'text', text: stored } : { kind: 'time', text: time }
   return time === undefined || time === '00:00:00'

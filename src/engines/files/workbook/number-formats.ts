@@ -24,7 +24,7 @@ export function meaningOfBuiltIn(id: number): NumberMeaning {
 export function meaningOfFormat(code: string): NumberMeaning {
   const withoutTexts = code.replace(/"[^"]*"|[\\_*]./g, '')
   if (/\[(?:h+|m+|s+)\]/i.test(withoutTexts)) return 'duration'
-  const letters = withoutTexts.replace(/\[[^\]]*\]|general|am\/pm|a\/p/gi, '').toLowerCase()
+  const letters = withoutTexts.replace(/\[[^[\]]*\]|general|am\/pm|a\/p/gi, '').toLowerCase()
   // Digits belong to a date only as the fractions of a second.
   if (/[0#?]/.test(letters.replace(/s[.,]0+/g, 's'))) return 'number'
   if (/[yd]/.test(letters)) return 'date'

@@ -9,7 +9,7 @@ interface Section {
   readonly tokens: readonly string[] | null
 }
 
-const TOKEN = /"[^"]*"|\[[^\]]*\]|[\\_*].|general|./gi
+const TOKEN = /"[^"]*"|\[[^[\]]*\]|[\\_*].|general|./gi
 const PLACE = /^[0#?]$/
 /** Excel allows no longer format. */
 const CODE_LENGTH_MAX = 255

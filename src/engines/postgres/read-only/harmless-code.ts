@@ -24,7 +24,7 @@ const MAY_ACT = patternOf(`pg_* lo_* brin_* gin_* binary_upgrade_* query_to_* cu
 /** Functions of extensions that run the SQL in their arguments, although they are not volatile. */
 export const RUNS_SQL = patternOf('crosstab crosstab2 crosstab3 crosstab4 connectby xpath_table')
 
-const COMMENT = /--.*|\/\*[^]*?\*\//g
+const COMMENT = /--.*|\/\*[^]*?(\*\/|$)/g
 const COMMAND =
   /(?:^|[;'$]|\b(?:begin|then|else|loop))\s*(?:lock|notify|listen|load|reset|discard|copy|analy[sz]e|cluster|reindex|checkpoint)\b(?!\s*(?:[:=',]|$))/i
 const FIXED_SETTING =
@@ -45,7 +45,12 @@ export function mayAct(name: string): boolean {
 /** Whether the body of a function shows such an effect, apart from the functions that it calls. */
 export function showsEscape(code: string): boolean {
   // What looks like a comment may be part of a string, so both readings count.
-  return [code, code.replace(COMMENT, ' ')].some(
+  return [code, code.replace(COMMENT, blanked)].some(
     (text) => COMMAND.test(text) || FIXED_SETTING.test(text) || COMPUTED_SETTING.test(text),
   )
+}
+
+/** An opening that nothing closes is no comment, but line comments may follow it. */
+function blanked(comment: string, closing?: string): string {
+  return closing === '' ? comment.replace(/--.*/g, ' ') : ' '
 }

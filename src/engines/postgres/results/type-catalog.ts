@@ -84,7 +84,7 @@ const ALIASES: Readonly<Record<string, string>> = {
  * width is ignored, because an OID has none.
  */
 export function builtInType(name: string): { readonly oid: number; readonly name: string } | null {
-  const match = /^([a-z][a-z0-9 ]*?)\s*(?:\([0-9, -]+\))?\s*((?:\[\])*)$/.exec(
+  const match = /^([a-z][a-z0-9]*(?: +[a-z0-9]+)*)\s*(?:\([0-9, -]+\)\s*)?((?:\[\])*)$/.exec(
     name.trim().toLowerCase(),
   )
   if (match === null) return null

@@ -27,7 +27,7 @@ const QUOTED = /"((?:[^"]|""){1,63})"(\s*(?:\(|--|\/\*))?/g
 const BLANK_CALL = ' '.repeat('set_config'.length)
 const CONFIG_NAME = /\bset_config"?\s*(?:--|\/\*|\(\s*(?:'([^']*)'(?:::text)?\s*,)?)/gi
 const DOTTED_SET =
-  /\bset\s+(?:session\s+)?((?:[\w$\u0080-\uffff]+|"[^"]+")(?:\.(?:[\w$\u0080-\uffff]+|"[^"]+"))+|"[^".]+\.[^"]+")\s*(?:=|\bto\b)/gi
+  /\bset[ \t-\r]+(?:session[ \t-\r]+)?((?:[\w$\u0080-\uffff]+|"[^"]+")(?:\.(?:[\w$\u0080-\uffff]+|"[^"]+"))+|"[^".]+\.[^"]+")[ \t-\r]*(?:=|\bto\b)/gi
 /** A string that begins a SET, and ends or has a placeholder before the name is complete. */
 const COMPUTED_SET = /['$]\s*set\s+(?:session\s+)?[\w."]*['$%]/i
 

@@ -45,7 +45,7 @@ export const ROLE_SETTING = /transaction_read_only|in_hot_standby/i
 const XID_COLUMNS = 'xmin|xmax|(?:rel|dat)frozenxid|backend_xid|(?:backend|catalog)_xmin'
 export const XID_COLUMN = new RegExp(`^(?:${XID_COLUMNS})$`)
 const XID_AGE = new RegExp(
-  `\\bage"?\\s*\\(\\s*(?:[\\w".]{1,200}\\.|[^(),]{1,200}::\\s*(?:pg_catalog\\.)?(?="?xid\\b))?"?(?:${XID_COLUMNS}|xid)"?\\s*\\)`,
+  `\\bage"?\\s*\\(\\s*(?!\\s)(?:[\\w".]{1,200}\\.|[^(),]{1,200}::\\s*(?:pg_catalog\\.)?(?="?xid\\b))?"?(?:${XID_COLUMNS}|xid)"?\\s*\\)`,
   'i',
 )
 

@@ -51,6 +51,8 @@ export async function readMacInterfaces(
 ): Promise<Array<{ name: string; receivedBytes: number; sentBytes: number; errors: number }>> {
   const output = await run('netstat', '-ibn')
   // A line ends with Ipkts Ierrs Ibytes Opkts Oerrs Obytes Coll. The address before may be absent.
+  // The lines are short, and come from the system's own tool.
+  // eslint-disable-next-line regexp/no-super-linear-backtracking
   const lines = output.matchAll(/^(\w+).*<Link#.*?((?: +\d+){7}) *$/gm)
   return [...lines].flatMap(([, name = '', figures = '']) => {
     const [, receiveErrors = 0, receivedBytes = 0, , sendErrors = 0, sentBytes = 0] = figures

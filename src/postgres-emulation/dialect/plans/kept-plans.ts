@@ -7,6 +7,7 @@
  */
 import type { LruMap } from '../../../base/core/lru-map.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
+import { SqlLexer } from '../../../sql/lexer.ts'
 import type { CatalogSession, StatementPlan } from '../../catalog/types.ts'
 import { originByToken } from '../client-text.ts'
 import type { Ask, ColumnTypes } from '../column-types.ts'
@@ -19,7 +20,7 @@ import { type Inputs, PlanInputs, type PlanningCatalog } from './plan-inputs.ts'
 const VARIANTS_MAX = 8
 /** A plan keeps its first values alive. */
 const CHARACTERS_MAX = 16_384
-const OF_ROWS = /^(?:\s|\/\*.*?\*\/|--.*\n)*(?:select|insert|update|delete|with)\b/i
+const OF_ROWS: ReadonlySet<string> = new Set(['SELECT', 'INSERT', 'UPDATE', 'DELETE', 'WITH'])
 /** Such calls are planned with the values of their arguments, or with the session's numbers. */
 const NEEDS_SESSION = /(?:next|set|curr|last)val|set_config/i
 
@@ -142,7 +143,7 @@ export class KeptPlans {
       shape.version === types.version &&
       !inputs.hasOthers &&
       plan.draws?.list.length === 0 &&
-      OF_ROWS.test(sql) &&
+      isOfRows(sql) &&
       !NEEDS_SESSION.test(sql)
     if (rebind && isLasting && sizeOf(request.values) <= CHARACTERS_MAX)
       addVariant(shape, { ...inputs, plan, rebind })
@@ -151,6 +152,12 @@ export class KeptPlans {
 }
 
 type Typed = NonNullable<StatementPlan['typed']>
+
+function isOfRows(sql: string): boolean {
+  const lexer = new SqlLexer(sql, 'postgres')
+  lexer.next()
+  return OF_ROWS.has(lexer.keyword)
+}
 
 function addVariant({ variants }: Shape, variant: Variant): void {
   if (variants.unshift(variant) > VARIANTS_MAX) variants.pop()

@@ -326,7 +326,7 @@ export class Draft {
 function mayDerive({ name, outline = '' }: Table, key: string): boolean {
   if (key[name.length] !== '_' || !isSameName(key.slice(0, name.length), name)) return false
   // The rest of such a name begins with that of a column.
-  const [, first] = /^_([^_]*).*_p?key(?:_\d+)?$/s.exec(key.slice(name.length)) ?? []
+  const [, first] = /^_([^_]*)(?:_.*)?_p?key(?:_\d+)?$/s.exec(key.slice(name.length)) ?? []
   if (first !== undefined) return fold(outline).includes(fold(first))
   return isSameName(key, `${name}_pkey`)
 }

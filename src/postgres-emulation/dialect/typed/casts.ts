@@ -141,7 +141,9 @@ export function cast(value: Value, to: SqlType, context: Context): Value {
 /** Rounds half away from the year 2000, from which PostgreSQL counts. */
 function roundTime({ sql, type, constant }: Value, precision: number): Value {
   const isSpelled = Boolean(constant) && !hasParameter(sql)
-  const places = isSpelled ? (/:\d\d\.(\d+)/.exec(sql)?.[1]?.replace(/0+$/, '').length ?? 0) : 6
+  const places = isSpelled
+    ? (/:\d\d\.(\d+)/.exec(sql)?.[1]?.replace(/(?<!0)0+$/, '').length ?? 0)
+    : 6
   if (precision >= Math.min(places, 6)) return { sql, type }
   const since2000 = 'CAST(epoch_us($1) - 946684800000000 AS DECIMAL(20,0))'
   const rounded = `CAST(round(${since2000}, ${precision - 6}) AS BIGINT) + 946684800000000`

@@ -55,7 +55,7 @@ function readAmounts(text: string): { readonly amounts: Amount[]; readonly sign:
     .trim()
   if (words.length > CHARACTERS_MAX) throw unknownForm(text)
   const amounts =
-    isoAmounts(text) ?? fieldAmounts(words.replace(/(?<=[a-z]|:[\d.]+) ago$/, ''), text)
+    isoAmounts(text) ?? fieldAmounts(words.replace(/ (?<=[a-z] |:[\d.]+ )ago$/, ''), text)
   return { amounts, sign: words.endsWith(' ago') ? -1 : 1 }
 }
 

@@ -328,5 +328,5 @@ class MeshMap {
 }
 
 function ringText(rttMs: number): string {
-  return rttMs >= 1 ? `${rttMs} ms` : formatMs(rttMs).replace(/0+ ms$/, ' ms')
+  return rttMs >= 1 ? `${rttMs} ms` : formatMs(rttMs).replace(/(?<!0)0+ ms$/, ' ms')
 }

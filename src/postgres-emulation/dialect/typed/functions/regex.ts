@@ -38,7 +38,10 @@ const CLASSES: Readonly<Record<string, string>> = {
   '[:space:]': SPACES,
   '[:ascii:]': '[:ascii:]',
 }
-const TOKEN = /\[\^?\]?(?:\[:\w+:\]|\\.|[^\]\\])*\]|\\u[\da-f]{4}|\\.|\(\?.|\{\d+,?\d*\}|./gisu
+/** An unclosed bracket takes the rest of the pattern, so that the rest is scanned only once. */
+const TOKEN =
+  // eslint-disable-next-line regexp/no-super-linear-move
+  /\[\^?\]?(?:\[:\w+:\]|\\.|[^\]\\])*(?:\]|\\?$)|\\u[\da-f]{4}|\\.|\(\?.|\{\d+(?:,\d*)?\}|./gisu
 const CLASS_ITEM = /\[:\w+:\]|\[[.=]|\\u[\da-f]{4}|\\.|./gisu
 const QUANTIFIER = /^(?:[*+?]|\{.+)$/
 
@@ -87,6 +90,7 @@ function translated(token: string, letters: Letters): string | null {
     const others = own === null ? '' : otherCasesIn([token], letters)
     return others === '' ? own : `[${own}${others}]`
   }
+  if (!token.endsWith(']')) return null
   const start = token.startsWith('[^') ? '[^' : '['
   const written = token.slice(start.length, -1).match(CLASS_ITEM) ?? []
   const items = written.map((item) => classOf(item, letters) ?? character(item))

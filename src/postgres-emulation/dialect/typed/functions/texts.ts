@@ -32,7 +32,7 @@ function format(call: Call): string | null {
   const [pattern, ...values] = call.args
   const text = constantIn(call, pattern)
   if (text === null) return null
-  if (values.length > 0 && /\{.*\}/.test(text) && !text.includes('%')) {
+  if (values.length > 0 && /\{[^{}\n\r]*\}/.test(text) && !text.includes('%')) {
     call.context.warns("format() fills {} as DuckDB does, and PostgreSQL's would not", 'Use %s.')
     return `format(${listSql(call.args)})`
   }
