@@ -43,7 +43,6 @@ const TRUE_FUNCTIONS = [
 ]
 const VISIBILITY_FUNCTIONS = [
   'pg_function_is_visible',
-  'pg_type_is_visible',
   'pg_operator_is_visible',
   'pg_opclass_is_visible',
   'pg_collation_is_visible',
@@ -124,6 +123,12 @@ const FUNCTIONS: Readonly<Record<string, ReadonlyArray<readonly [string, string]
       "(SELECT coalesce(bool_or(object_is_visible), false) FROM object_names WHERE object_kind = 'relation' AND object_id = x)",
     ],
   ],
+  pg_type_is_visible: [
+    [
+      'x',
+      "(SELECT bool_and(object_is_visible) FROM object_names WHERE object_kind = 'type' AND object_id = x)",
+    ],
+  ],
   pg_encoding_to_char: [['x', "CASE x WHEN 6 THEN 'UTF8' WHEN 0 THEN 'SQL_ASCII' ELSE '' END"]],
   pg_char_to_encoding: [['x', "CASE upper(x) WHEN 'UTF8' THEN 6 ELSE -1 END"]],
   getdatabaseencoding: [['', "'UTF8'"]],
@@ -161,6 +166,7 @@ const FUNCTIONS: Readonly<Record<string, ReadonlyArray<readonly [string, string]
   ],
   // The session has released its locks by the time that it asks for this result.
   pg_advisory_unlock_all: [['', "''"]],
+  // The session answers the calls that take effect. stand-ins.ts warns of the others.
   set_config: [['setting_name, new_value, is_local', 'new_value']],
   to_regclass: [['x', objectId('relation', 'x')]],
   to_regtype: [['x', objectId('type', 'x')]],
@@ -170,14 +176,19 @@ const FUNCTIONS: Readonly<Record<string, ReadonlyArray<readonly [string, string]
   pg_conf_load_time: [['', 'now()']],
 }
 
-/** Functions that only the catalogue answers. */
-export const CATALOG_FUNCTIONS: ReadonlySet<string> = new Set([
-  ...Object.keys(FUNCTIONS).filter((name) => !/^(?:array_|vector_|quote_)/.test(name)),
+/** PostgreSQL's functions that the catalogue has macros for. stand-ins.ts classifies each. */
+export const MACRO_NAMES: readonly string[] = [
+  ...Object.keys(FUNCTIONS),
   ...TRUE_FUNCTIONS,
   ...VISIBILITY_FUNCTIONS,
   ...NULL_FUNCTIONS,
   'pg_get_keywords',
-])
+]
+
+/** Functions that only the catalogue answers. */
+export const CATALOG_FUNCTIONS: ReadonlySet<string> = new Set(
+  MACRO_NAMES.filter((name) => !/^(?:array_|vector_|quote_)/.test(name)),
+)
 
 function description(id: string, column: string): string {
   return `(SELECT any_value(description) FROM pg_description WHERE objoid = ${id} AND objsubid = ${column})`

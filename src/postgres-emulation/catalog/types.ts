@@ -39,7 +39,7 @@ export interface StatementPlan {
 /** Facts of the session on which the answers of the catalogue depend. */
 export interface CatalogSession {
   readonly user: string
-  /** Current value of a setting, for `current_setting()` and `pg_settings`. */
+  /** Current value of a setting; undefined for a program's own that has never been set. */
   setting?(name: string): string | undefined
   /** Runs a query as the session if it sees tables that others do not; otherwise null. */
   readOwn?(sql: string): Promise<ListedObjects> | null

@@ -9,6 +9,7 @@ import { cannotDescribe } from '../../query-protocol/description.ts'
 import { isStaleMark } from '../../sql/column-marks.ts'
 import { firstWord } from '../../sql/statements.ts'
 import { type EngineObjects, objectsQuery, TABLE_LISTS } from '../catalog/engine-objects.ts'
+import { mayCallStandIn, standInWarnings } from '../catalog/stand-ins.ts'
 import type { CatalogSession, StatementPlan } from '../catalog/types.ts'
 import { SessionError } from '../../postgres-protocol/session-error.ts'
 import type { EmulationInspection } from '../inspection.ts'
@@ -316,6 +317,20 @@ export class Planner {
     const statement =
       known ?? (catalog.isDuckDb || mentionsPostgres(sql) ? await this.#parse(sql) : null)
     if (statement === null) return { kind: 'mesh', sql }
+    const plan = await this.#planParsed(sql, statement, request)
+    // Another engine gets its own statements unchanged, and may have such functions.
+    const isEmulated = catalog.isDuckDb || plan.kind === 'catalog'
+    if (!isEmulated || !mayCallStandIn(sql)) return plan
+    const warnings = standInWarnings(statement.tree, this.#deps.session)
+    return { ...plan, warnings: [...(plan.warnings ?? []), ...warnings] }
+  }
+
+  async #planParsed(
+    sql: string,
+    statement: Statement,
+    request?: ResolvedRequest,
+  ): Promise<StatementPlan> {
+    const { catalog } = this.#deps
     const facts = await this.#facts(statement.sql)
     if (!catalog.isDuckDb) return await this.#respelled(sql, statement, facts)
     const parsed = statement.needsTables ? await this.#completed(statement, request) : statement

@@ -91,6 +91,7 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
   'Divide by Zero': [[/ /, '22012']],
   'Invalid Input': [
     [/: relation ".*" does not exist$/, '42P01'],
+    [/: unrecognized configuration parameter "/, '42704'],
     [/ /, '22023'],
   ],
   'Invalid type': [

@@ -56,6 +56,7 @@ export interface SettingAnswer {
   /** Column names; empty if the statement returns no rows. */
   readonly columns: readonly string[]
   readonly rows: ReadonlyArray<ReadonlyArray<string | null>>
+  readonly warnings?: readonly ReportFields[]
 }
 
 /** Values by name in lower case. */
@@ -86,6 +87,8 @@ const OF_TRANSACTION: ReadonlySet<string> = new Set([
 /** Limit for the settings of a session, since programs can add their own. */
 const VALUES_MAX = 1_000
 const WARNED_MAX = 256
+/** The SQLSTATEs for a setting or a value that the port does not have. */
+const LACKING: readonly string[] = ['0A000', '42704']
 
 export class SessionSettings {
   readonly #deps: SessionSettingsDeps
@@ -102,6 +105,8 @@ export class SessionSettings {
   #lastReport: (SettingValues & CopyAccess) | null = null
   /** The messages of those warnings that the session gets only once. */
   readonly #warned = new Set<string>()
+  /** As in PostgreSQL, a program's own setting stays defined, and empty, once it has been set. */
+  readonly #customNames = new Set<string>()
   #knownRouting: Routing | null = null
   #hasQueried = false
   #isExplicit = false
@@ -246,14 +251,35 @@ export class SessionSettings {
 
   /**
    * Answers a statement about settings. Returns null for any other, which goes to an engine.
+   * @param beginImplicit lets a local value last until the end of the client's pipeline
    * @throws SettingError
    */
-  handle(sql: string, parameter?: ParameterText): SettingAnswer | null {
+  handle(sql: string, parameter?: ParameterText, beginImplicit?: () => void): SettingAnswer | null {
     const statement = readSettingStatement(sql, parameter)
-    if (statement?.kind !== 'select' || isForSession(statement))
-      return statement && this.run(statement)
-    this.takeMeshCalls(statement.calls)
-    return null
+    if (statement?.kind === 'select' && needsTransaction(statement)) beginImplicit?.()
+    if (statement?.kind !== 'select' || isStrict(statement)) return statement && this.run(statement)
+    // The catalogue knows further settings that cannot be changed.
+    const isForCatalog =
+      statement.calls.every(({ value }) => value === undefined) &&
+      statement.calls.some(({ name }) => parameterOf(name) === null)
+    return isForCatalog ? null : this.#runLeniently(statement)
+  }
+
+  /** Warns of each value that the port cannot follow, where SET would refuse it. */
+  #runLeniently({ calls }: SettingSelect): SettingAnswer {
+    const ignored: Array<{ message: string }> = []
+    const row = calls.map((call) => {
+      try {
+        return this.#call(call)
+      } catch (error) {
+        const isLacking = error instanceof SettingError && LACKING.includes(error.sqlState)
+        if (!isLacking || call.value === undefined) throw error
+        ignored.push({ message: `set_config() has set nothing: ${error.message}` })
+        return call.value
+      }
+    })
+    const columns = calls.map(({ column }) => column)
+    return { tag: 'SELECT 1', columns, rows: [row], warnings: this.warningsOf(ignored) }
   }
 
   /**
@@ -328,6 +354,7 @@ export class SessionSettings {
       )
     if (key === 'client_min_messages') this.#warned.clear()
     if (key === AFTER) this.aftersSet++
+    this.#define(key)
     // A position counts beyond its transaction, so it must not get lost for lack of one.
     const isLasting = key === AFTER && this.#savepoints.length === 0
     // Copy the maps instead of changing them, because savepoints hold the earlier ones.
@@ -452,6 +479,10 @@ export class SessionSettings {
     throw new SettingError('42704', `unrecognized configuration parameter "${name}"`)
   }
 
+  #define(key: string): void {
+    if (isCustom(key) && this.#customNames.size < VALUES_MAX) this.#customNames.add(key)
+  }
+
   #reset(name: string, isLocal: boolean): void {
     const key = name.toLowerCase()
     const before = this.#start.get(key)
@@ -459,6 +490,7 @@ export class SessionSettings {
       this.set(name, before ?? this.#parameter(name).value, isLocal)
     else {
       this.#parameter(name)
+      this.#define(key)
       this.#session = without(this.#session, key)
       this.#local = without(this.#local, key)
     }
@@ -466,14 +498,14 @@ export class SessionSettings {
 
   /** Returns null for an unknown name, which DuckDB treats as a table name. */
   #show(name: string): SettingAnswer | null {
-    if (!isMeshName(name) && (parameterOf(name) === null || this.#isMissing(name))) return null
+    if (!isMeshName(name) && (parameterOf(name) === null || this.isMissing(name))) return null
     return { tag: 'SHOW', columns: [this.#parameter(name).name], rows: [[this.get(name)]] }
   }
 
   /** Whether the name is a program's own parameter that has not been set yet. */
-  #isMissing(name: string): boolean {
+  isMissing(name: string): boolean {
     const key = name.toLowerCase()
-    return key.includes('.') && !key.startsWith(MESH_PREFIX) && this.#valueOf(key) === undefined
+    return isCustom(key) && this.#valueOf(key) === undefined && !this.#customNames.has(key)
   }
 
   #showAll(): SettingAnswer {
@@ -487,7 +519,7 @@ export class SessionSettings {
   #call({ name, value, isLocal, mayMiss }: SettingCall): string | null {
     if (value === null) this.#reset(name, isLocal)
     else if (value !== undefined) this.set(name, value, isLocal)
-    else if (this.#isMissing(name) || (mayMiss && parameterOf(name) === null)) {
+    else if (this.isMissing(name) || (mayMiss && parameterOf(name) === null)) {
       if (mayMiss) return null
       throw new SettingError('42704', `unrecognized configuration parameter "${name}"`)
     }
@@ -501,15 +533,24 @@ export interface TransactionModes {
 }
 
 /**
- * Whether the session answers the calls itself. With parameters or casts it leaves them to the
- * engine, which refuses no name, unless they concern what the session must know.
+ * Whether the calls are refused wherever SET would be. Frameworks send others with parameters or
+ * casts for settings that the port lacks, and go on working without them.
  */
-function isForSession({ calls, isLiteral }: SettingSelect): boolean {
+function isStrict({ calls, isLiteral }: SettingSelect): boolean {
   const needed = calls
     .filter(({ value }) => value !== undefined)
     .map(({ name }) => name.toLowerCase())
   if (isLiteral || needed.includes(AFTER) || needed.includes('search_path')) return true
   return needed.length > 0 && calls.every(({ name }) => isMeshName(name))
+}
+
+/** Outside of a transaction, a position lasts for the session instead. */
+function needsTransaction({ calls }: SettingSelect): boolean {
+  return calls.some(({ isLocal }) => isLocal) && !calls.some(({ name }) => isMeshName(name))
+}
+
+function isCustom(key: string): boolean {
+  return key.includes('.') && !key.startsWith(MESH_PREFIX)
 }
 
 function done(tag: string): SettingAnswer {

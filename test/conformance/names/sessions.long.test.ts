@@ -29,6 +29,25 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     CREATE TABLE fresh (n int)
     SELECT current_schema()
     ${SUMS}`,
+  'sets and reads settings with constants and with parameters': `
+    SELECT n FROM t WHERE n = current_setting('app.tenant')::int
+    SELECT n, current_setting('app.tenant', false) FROM t
+    SELECT n, current_setting('app.tenant', true) IS NULL FROM t
+    SELECT current_setting('app.tenant', true) IS NULL
+    ${BOUND}SELECT current_setting('app.tenant')
+    ${BOUND}SELECT set_config('app.tenant', '2', true)
+    SELECT n, current_setting('app.tenant') = '', current_setting('app.tenant', true) = '' FROM t
+    ${BOUND}SELECT set_config('app.tenant', '1', false), set_config('TimeZone', 'Asia/Tokyo', false)
+    SELECT n, timestamptz '2024-03-01 20:00+00'::date FROM t WHERE n = current_setting('app.tenant'::text)::int
+    ${BOUND}SELECT current_setting('app.tenant', true), current_setting('TimeZone')
+    BEGIN
+    ${BOUND}SELECT set_config('app.tenant', '3', true)
+    SELECT n, current_setting('app.tenant') FROM t
+    COMMIT
+    SELECT n, current_setting('app.tenant') FROM t
+    ${BOUND}SELECT set_config('TimeZone', 'Nowhere', false)
+    CREATE TYPE app.hidden AS ENUM ('a'); CREATE TYPE shown AS ENUM ('a')
+    SELECT typname FROM pg_type WHERE typname IN ('hidden', 'shown', 'int4') AND pg_type_is_visible(oid) ORDER BY 1`,
   'migrates in another schema, and shows it in the catalogue': `
     SET search_path = missing, app, public
     SELECT current_schema, current_schemas(true)::text[]
@@ -87,6 +106,16 @@ describe.skipIf(postgresBin === null)('names at the port', { timeout: 120_000 },
         expect.soft(await answerOf(port, sql), sql).toBe(await answerOf(postgres, sql))
     }),
   )
+
+  it('warns of each set_config that sets nothing', () =>
+    withJudge(server, async ({ port }) => {
+      for (const sql of [
+        `${BOUND}SELECT set_config('role', 'reader', false)`,
+        `${BOUND}SELECT 1, set_config('app.tenant', '1', false)`,
+        "SELECT set_config('app.tenant', lower('A'), false)",
+      ])
+        expect.soft(JSON.stringify(await port.ask(sql)), sql).toMatch(/set_config\(\) .*nothing/)
+    }))
 
   it('notices the names that another kind of client creates and drops', () =>
     withJudge(server, async ({ port }, node) => {

@@ -1,7 +1,9 @@
 /** Writes calls of functions as DuckDB spells them. */
+import { parameterOf } from '../../../postgres-protocol/settings/parameters.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import { unsupported } from '../../dialect/schema/draft.ts'
 import { writtenSequence } from '../../dialect/schema/table-sql.ts'
+import { settingSql, uncast } from '../../dialect/setting-value.ts'
 import {
   FUNCTION_SPELLINGS,
   ROW_FUNCTIONS,
@@ -106,9 +108,9 @@ function constantOf(
     return `[${[...implicit, ...schemas].map(sqlString).join(', ')}]`
   }
   if (name !== 'current_setting') return undefined
-  const asked = constantText(args[0])
-  const value = asked === null ? undefined : setting(asked)
-  return value === undefined ? undefined : sqlString(value)
+  // The catalogue's macro knows further settings than the session.
+  const isKnown = parameterOf(constantText(uncast(args[0])) ?? '') !== null
+  return isKnown || !isCatalog ? (settingSql(args, setting) ?? undefined) : undefined
 }
 
 /** Whether the call stands in FROM. */

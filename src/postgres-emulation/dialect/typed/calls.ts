@@ -1,6 +1,7 @@
 /** Calls of functions, with the clauses of aggregates and windows. */
-import { sqlString } from '../../../sql/quoting.ts'
+import { unsupported } from '../schema/draft.ts'
 import { writtenSequence } from '../schema/table-sql.ts'
+import { settingSql, uncast } from '../setting-value.ts'
 import { SEQUENCE_FUNCTIONS } from '../spellings.ts'
 import { constantText, type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { type Applied, apply, type Clauses } from './apply.ts'
@@ -117,10 +118,11 @@ function specialCall(name: string, nodes: readonly unknown[], scope: Scope): Val
   if (name === 'error' && constantText(nodes[0])?.endsWith('by DuckDB') === true)
     return { sql: `error(${argument(0, TEXT).sql})`, type: BOOL }
   if (/^has_\w+_privilege$/.test(name)) return { sql: 'true', type: BOOL }
-  const setting = name === 'current_setting' && context.setting(constantText(nodes[0]) ?? '')
-  if (typeof setting !== 'string') return null
-  const isUnset = setting === '' && nodes.length > 1 && constantText(nodes[0])?.includes('.')
-  return sessionValue(name, isUnset ? 'CAST(NULL AS VARCHAR)' : sqlString(setting), context)
+  if (name !== 'current_setting') return null
+  if (constantText(uncast(nodes[0])) === null)
+    throw unsupported('current_setting() without a constant name here', 'Write the name in quotes.')
+  const setting = settingSql(nodes, context.setting)
+  return setting === null ? null : sessionValue(name, setting, context)
 }
 
 /** Returns a value that the session knows, such as `current_user`, as a constant. */

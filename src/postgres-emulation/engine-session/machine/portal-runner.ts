@@ -103,7 +103,9 @@ function settingAnswer(state: SessionState, portal: Portal): SettingAnswer | nul
   const { sql, command } = portal.prepared.statement as NonNullable<typeof portal.statement>
   const mayBe = command.kind === 'setting' || (command.kind === 'query' && !command.mayWrite)
   const parameter = (index: number): string | null | undefined => textOf(portal.parameters[index])
-  portal.answer = mayBe ? state.settings.handle(sql, parameter) : null
+  portal.answer = mayBe
+    ? state.settings.handle(sql, parameter, () => state.block.beginImplicit())
+    : null
   return portal.answer
 }
 
@@ -116,10 +118,11 @@ function textOf(value: unknown): string | null | undefined {
 function* sendAnswer(
   state: SessionState,
   portal: Portal,
-  { tag, columns, rows }: SettingAnswer,
+  { tag, columns, rows, warnings = [] }: SettingAnswer,
   rowsMax: number,
 ): Steps<void> {
   if (portal.isDone && columns.length === 0) throw cannotRunAgain()
+  if (portal.rows === null) for (const warning of warnings) state.out.notice(warning)
   portal.rows ??= new TextRows(columns, rows)
   if (!portal.isDone) yield* sendRows(state, portal, portal.rows, rowsMax)
   if (portal.isDone) state.out.commandComplete(tag)

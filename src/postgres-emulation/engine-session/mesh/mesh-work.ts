@@ -104,7 +104,7 @@ export class MeshWork {
     })
     const session: CatalogSession = {
       user: login.user,
-      setting: (name) => settings.get(name),
+      setting: (name) => (settings.isMissing(name) ? undefined : settings.get(name)),
       readOwn: (sql) => this.#readOwn(sql),
       temporarySchema: () => this.#temporary.schema,
     }

@@ -79,7 +79,7 @@ it('pins no session for the spelling of a constant name', () => {
       expect(marksOf(sql), sql).toMatchObject({ pins: false, settingNames: ['reedbase.after'] })
 })
 
-it('follows a call beside one that is left to the engine', () => {
+it('follows a call beside one that it can only warn of', () => {
   const settings = new SessionSettings({
     login: { database: 'sales', user: 'ann', settings: new Map() },
     node: 'db1',
@@ -87,6 +87,6 @@ it('follows a call beside one that is left to the engine', () => {
   })
   const sql =
     "SELECT set_config('unknown', $1, false), set_config('reedbase.consistency', $1, false)"
-  expect(settings.handle(sql, () => 'strong')).toBeNull()
+  expect(settings.handle(sql, () => 'strong')?.warnings).toHaveLength(1)
   expect(settings.get('reedbase.consistency')).toBe('strong')
 })

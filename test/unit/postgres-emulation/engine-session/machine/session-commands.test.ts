@@ -15,6 +15,18 @@ function open(): { run(sql: string): string[]; session: SessionTranscript } {
 
 // The lines are PostgreSQL 15's own.
 describe('commands of a session', () => {
+  it('keeps a local setting until the end of its pipeline', () => {
+    const { run, session } = open()
+    const steps = (sql: string) => [client.parse(sql), client.bind(), client.execute()]
+    const lines = session.send(
+      ...steps("SELECT set_config('app.tenant', '2', true)"),
+      ...steps("SELECT current_setting('app.tenant')"),
+      client.sync(),
+    )
+    expect(lines.filter((line) => line === 'DataRow 2')).toHaveLength(2)
+    expect(run("SELECT current_setting('app.tenant')")).not.toContain('DataRow 2')
+  })
+
   it('reads a cursor in portions', () => {
     const { run, session } = open()
     expect(run('declare x cursor for select 1')).toEqual(['ErrorResponse 25P01', 'ReadyForQuery I'])
