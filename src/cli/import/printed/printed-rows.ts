@@ -10,6 +10,7 @@ import { openPlane } from '../../../base/closers.ts'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { silentLog } from '../../../base/log.ts'
 import type { TableSettings } from '../../../engines/file-tables.ts'
+import { ColumnSums } from '../../../engines/files/text/column-sums.ts'
 import { looksLikeTotal } from '../../../engines/files/text/total-row.ts'
 import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
 import type { ResultValue } from '../../../query-protocol/results/types.ts'
@@ -121,6 +122,7 @@ class PrintedReader {
     let last: string | null = null
     let beforeLast: string | null = null
     let nulls: NullSpelling | null = null
+    const sums = new ColumnSums()
     const path = join(this.#files.root, file)
     for await (const records of readRecords(path, isCsv))
       for (const record of records) {
@@ -139,7 +141,11 @@ class PrintedReader {
         else if (record === '""' && nulls === 'quotes') {
           this.#remark('quotedNull', file, null)
           this.#add([null])
-        } else this.#add(isCsv ? csvCells(record) : valuesOf(jsonRecord(record), this.#names))
+        } else if (isCsv) {
+          const cells = csvCells(record)
+          sums.add(cells)
+          this.#add(cells)
+        } else this.#add(valuesOf(jsonRecord(record), this.#names))
         if (this.#batch.isFull) yield this.#take()
       }
     if (!isCsv || last === null || this.columns.length === 1) return
@@ -147,7 +153,7 @@ class PrintedReader {
     if (last === beforeLast && /^,+$/.test(last)) throw new NotPrinted()
     const cells = csvCells(last)
     if (cells.every((cell) => cell === null)) this.#remark('nullRow', file, null)
-    else if (looksLikeTotal({ cells: cells.map((cell) => cell ?? '') }))
+    else if (sums.endsWithTotal || looksLikeTotal({ cells: cells.map((cell) => cell ?? '') }))
       this.#remark('total', file, null)
   }
 

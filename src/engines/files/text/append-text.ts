@@ -113,6 +113,7 @@ async function readLines(
     const firstLine = (layout.skipLines ?? 0) + 1
     const copy = await writeCleanCopy(chunks(), firstLine, layout, context)
     const { text, lines, canResume } = copy
+    if (copy.needsAllRows) return null
     const emptyCells = addEmptyCells(state.emptyCells, copy.emptyCells)
     if (changesQuoting || !canResume || !lines.isEmpty || emptyCells === null) return null
     const sql = csvSource(text, emptyCells)

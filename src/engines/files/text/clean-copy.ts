@@ -26,6 +26,8 @@ export interface CleanCopy {
   readonly lines: LineNotices
   /** Whether the lines would be read in the same way if others followed. */
   readonly canResume: boolean
+  /** Whether the last row may be the total of rows above the chunks. */
+  readonly needsAllRows: boolean
 }
 
 /** @param firstLine the number of the line with which the chunks begin */
@@ -61,8 +63,15 @@ export async function writeCleanCopy(
         await target.appendFile(table.take(records, false).map(lineOf).join(''))
     await target.appendFile(table.take([], true).map(lineOf).join(''))
     const canResume = table.canResume && !splitter.hasOpenQuote
-    const { names, emptyCells } = table
-    return { text: copyText(path, width, longestBytes), names, emptyCells, lines, canResume }
+    const { names, emptyCells, needsAllRows } = table
+    return {
+      text: copyText(path, width, longestBytes),
+      names,
+      emptyCells,
+      lines,
+      canResume,
+      needsAllRows,
+    }
   } finally {
     await target.close()
   }

@@ -64,7 +64,8 @@ function endsPlainly(tail: string, layout: TextLayout, settings: TableSettings):
     const records = new RecordSplitter(layout.dialect, layout.width).push(tail.slice(start), true)
     const lines = new LineNotices()
     const table = new TableRows(layout, settings, lines)
-    if (table.take(records, true).length > 0 && lines.isEmpty) return table.canResume
+    if (table.take(records, true).length > 0 && lines.isEmpty)
+      return table.canResume && !table.needsAllRows
     start = tail.indexOf('\n', start) + 1
     if (start === 0 || !layout.hasLongRows) break
   }

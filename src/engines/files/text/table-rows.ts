@@ -5,6 +5,7 @@
  */
 import type { TableSettings } from '../../file-tables.ts'
 import { columnNames } from '../columns/column-names.ts'
+import { ColumnSums } from './column-sums.ts'
 import type { EmptyCells } from './empty-cells.ts'
 import type { TextLayout } from './layout.ts'
 import type { LineKind, LineNotices } from './line-notices.ts'
@@ -49,6 +50,7 @@ export class TableRows {
   #isAfterGap = false
   /** The last row, and whether a line without values stands above it. */
   #last: { readonly record: TextRecord; readonly isAfterGap: boolean } | null = null
+  readonly #sums = new ColumnSums()
   #rows: Row[] = []
   #count = 0
   #isCut = false
@@ -82,6 +84,12 @@ export class TableRows {
       (this.#settings.footer ?? 0) === 0 &&
       !this.#endsWithTotal()
     )
+  }
+
+  /** For the last lines of a text: whether only all of its rows can tell a total from a row. */
+  get needsAllRows(): boolean {
+    const isOpen = this.#settings.footer === undefined && this.#layout.width > 1
+    return isOpen && this.#sums.mayEndWithTotal
   }
 
   /** Returns the rows that the next records below the header complete. */
@@ -154,7 +162,9 @@ export class TableRows {
     // Lines without values below the last row may be an editor's, so they are no evidence.
     if (this.#valueless !== null) for (let at = 0; at < width; at++) this.#emptyCells.nulls.add(at)
     this.#releaseValueless()
-    this.#rows.push(this.#placed(record))
+    const row = this.#placed(record)
+    this.#rows.push(row)
+    this.#sums.add(row)
     this.#last = { record, isAfterGap: this.#isAfterGap }
   }
 
@@ -280,6 +290,7 @@ export class TableRows {
 
   #endsWithTotal(): boolean {
     if (this.#last === null || this.#layout.width === 1) return false
+    if (this.#settings.footer === undefined && this.#sums.endsWithTotal) return true
     const { record, isAfterGap } = this.#last
     const { formats } = this.#layout
     const filled = record.cells.filter((cell) => cell.trim() !== '')

@@ -1,7 +1,14 @@
 import type { TextRecord } from './text-records.ts'
 
-const TOTAL =
-  /^\W*(?:grand |sub)?(?:totals?|sum|summe|gesamt|gesamtsumme|totale|totaal|somme|suma|итого)(?!\p{L})/iu
+const WORD =
+  '(?:grand |sub)?(?:totals?|sum|summe|gesamt|gesamtsumme|totale|totaal|somme|suma|итого)(?!\\p{L})'
+const TOTAL = new RegExp(String.raw`^\W*${WORD}`, 'iu')
+const ANYWHERE = new RegExp(String.raw`(?<!\p{L})${WORD}`, 'iu')
+
+/** Whether a cell has a word for a sum anywhere. Names of products and firms have those, too. */
+export function hasTotalWord(cell: string): boolean {
+  return ANYWHERE.test(cell)
+}
 
 /** Whether a row begins with a word for the sum of the rows above. */
 export function looksLikeTotal({ cells }: Pick<TextRecord, 'cells'>): boolean {

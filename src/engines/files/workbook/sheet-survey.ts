@@ -1,6 +1,7 @@
 /** Tells the rows of a sheet's table from what stands around it, and counts their cells. */
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { columnNames } from '../columns/column-names.ts'
+import { ColumnSums } from '../text/column-sums.ts'
 import { resemblesHeader } from '../text/second-header.ts'
 import { type CellRange, cellReference, type SheetRow } from './cells.ts'
 import { cellTallies, type ColumnTally, countCell } from './column-tally.ts'
@@ -42,6 +43,7 @@ export class SheetSurvey {
   readonly #repeatedHeaders = { count: 0, first: [] as SheetRow[] }
   #hasSecondHeader = false
   readonly #tallies = new Map<number, ColumnTally>()
+  readonly #sums = new ColumnSums()
   readonly #notices: TableNotice[] = []
 
   /** @param file the name of the workbook and the sheet, for notices */
@@ -118,12 +120,16 @@ export class SheetSurvey {
     const rows = [...this.#footnotes.splice(0), row]
     if (isSetOff) this.#reportSecondHeader(rows)
     this.#count += rows.length
-    for (const { line, cells } of rows)
+    for (const { line, cells } of rows) {
+      const texts: string[] = []
       for (const cell of cells) {
+        texts[cell.column] = cell.text
         const tally: ColumnTally = this.#tallies.get(cell.column) ?? new Map()
         this.#tallies.set(cell.column, tally)
         countCell(tally, cell, line)
       }
+      this.#sums.add(texts)
+    }
     this.#firstLine = Math.min(this.#firstLine, row.line)
     this.#last = row
     return rows
@@ -173,7 +179,8 @@ export class SheetSurvey {
       this.#doubt('repeated-header', line, message, 'Delete the row.')
     }
     const isEndSet = this.#settings.footer !== undefined
-    if (this.#last !== null && !isEndSet && mayBeTotal(this.#last, this.#above))
+    const isSum = this.#tallies.size > 1 && this.#sums.endsWithTotal
+    if (this.#last !== null && !isEndSet && (isSum || mayBeTotal(this.#last, this.#above)))
       this.#doubt(
         'total-row',
         this.#last.line,

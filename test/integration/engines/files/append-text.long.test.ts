@@ -39,6 +39,7 @@ describe('appendTextFile', () => {
     ['id\n1\n', '1.5\n', 'a decimal among whole numbers'],
     ['id\n1\n', 'x\n', 'text among numbers'],
     ['id\n', '1\n', 'the first row'],
+    ['a,n\nx,4\ny,5\n', 'Net Total,9\n', 'a line that may be a total'],
     ['day\n01/02/2024\n', '31/02/2024\n', 'a date that is none'],
     ['day\n01/02/2024\n', '31/01/2024\n', 'a date that settles the format'],
     ['id,name\n1,a\n', '2,b,c\n', 'a line that is too long'],

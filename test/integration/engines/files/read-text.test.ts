@@ -122,3 +122,14 @@ it('names a line of a long file whose surplus cell is empty', async () => {
   await reader.close()
   expect(table.notices).toMatchObject([{ line: 40_002, isDoubt: true }])
 })
+
+it.each([
+  ['a,12.5\n', 'All,1000000'],
+  ['a,12.5\nb,-2.5\n', 'Account Total,800000'],
+])('finds the total of a long file of %j', async (lines, total) => {
+  const reader = await TextReader.open()
+  const file = await reader.put('a.csv', `name,amount\n${lines.repeat(80_000)}${total}\n`)
+  const { table } = await reader.read([file])
+  await reader.close()
+  expect(table.notices).toMatchObject([{ kind: 'total-row', isDoubt: true }])
+})

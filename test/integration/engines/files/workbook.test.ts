@@ -178,6 +178,13 @@ const LAYOUTS: ReadonlyArray<
     'a,b 1,2',
     'line-below-table 3',
   ],
+  [
+    'a total after a word',
+    [AB, ['x', 2], ['y', 5], ['Net Total', 7]],
+    {},
+    'a,b x,2 y,5 Net Total,7',
+    'total-row 4',
+  ],
   ['a name like a total', [AB, ['x', 1], ['Sum Ting', 2]], {}, 'a,b x,1 Sum Ting,2', ''],
   [
     'a total with more words',

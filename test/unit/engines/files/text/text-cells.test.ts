@@ -17,6 +17,32 @@ function read(text: string, settings: TableSettings = {}): { table: string[]; do
   }
 }
 
+describe('a last row', () => {
+  it.each([
+    'a,q,v\nA,10,600.25\nB,4,40.50\nAccount Total,,640.75',
+    'd,a,v\n11/21/2023,Buy,-600.00\n10/31/2023,Fee,40.50\n10/17/2023,Sell,900\nMoves Total,,340.50',
+    'a,v\nA,"$1,200.10"\nB,($200.00)\nC,$34.00\nAll accounts,"$1,034.10"',
+    'a;v;p\nA;1.200,10 €;7\nB;3,5 €;8\nC;20 €;9\nInsgesamt;1.223,60 €;8',
+    'a,v\n東,120\n西,NA\n南,45\n北,72\n合計,237',
+    'a,v\nA,1\nB,5\nC,2\n,8',
+    'a,v\nA,333.33\nB,333.33\nC,333.33\nD,12.12\nRazem,1012.12',
+  ])('is doubted if it adds up the others: %j', (text) => {
+    expect(read(`${text}\n`).doubts).toEqual([`total-row ${text.split('\n').length}`])
+    expect(read(`${text}\n`, { footer: 0 }).doubts).toEqual([])
+  })
+
+  it.each([
+    'a,q,p\nWiper,10,6\nBulb,4,4\nMotor Oil Total,7,19',
+    'id,a\n1,Wiper\n2,Bulb\n3,Motor Oil Total',
+    'a,q,p\nWiper,1,6\nBulb,1,4\nMotor Oil Total,2,19',
+    'a,v\nA,100\nB,200\nC,300\nD,600',
+    'a,v\nA,0\nB,0\nC,1234.56\nD,1234.56',
+    'a,v\nA,5\nB,-2\nC,-3\nColgate Total,0',
+  ])('is not doubted for a word or for chance: %j', (text) => {
+    expect(read(`${text}\n`).doubts).toEqual([])
+  })
+})
+
 describe('readTextCells', () => {
   it.each<[string, ...string[]]>([
     ['a,n\n#1,1\n-- x,2\nTotal,3\nb,4\n', 'a|n', '#1|1', '-- x|2', 'Total|3', 'b|4'],
