@@ -216,6 +216,20 @@ export function keepFieldsOf({ forMs, bytesMax }: KeepSettings): Mapping {
 
 type Mapping = Readonly<Record<string, unknown>>
 
+/**
+ * Resolves the paths among a database's settings, so that they mean the same beside the settings
+ * of another source. A wrong value stays, and is reported when the settings are read.
+ */
+export function withAbsolutePaths(settings: Mapping, folder: string): Mapping {
+  const resolved = Object.entries(settings).map(([key, value]): [string, unknown] => {
+    const form = (settingForms as Readonly<Record<string, Form<unknown>>>)[key]
+    const [here, elsewhere] = [form?.read(value, folder), form?.read(value, `${folder}/other`)]
+    // A path is a setting that depends on its folder, so a new one needs no entry in a list.
+    return [key, typeof here === 'string' && here !== elsewhere ? here : value]
+  })
+  return Object.fromEntries(resolved)
+}
+
 function readDatabase(
   { name, ...given }: Mapping,
   folder: string,

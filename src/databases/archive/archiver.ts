@@ -190,7 +190,8 @@ export class Archiver {
     }
     const deps = { store, database, lineage, spoolFolder: folder, onSent, log }
     const found = await findHistories(deps)
-    const record = await readRecord(folder, url)
+    const last = await readRecord(folder, url)
+    const record = last?.url === url ? last : null
     const present = found.surveys.filter(
       ({ newest, head }) => newest !== null || head?.number === 0,
     )
@@ -217,6 +218,11 @@ export class Archiver {
       { database },
       `Archiving ${database} to ${url}, as ${writer.number === 0 ? 'the new' : 'the'} history ${history.id}.`,
     )
+    if (last !== null && record === null)
+      log.warn(
+        { database },
+        `${database} was last archived to ${last.url}, and is now archived to ${url}. The states in ${last.url} are not moved or deleted: keep it to restore those moments.`,
+      )
     if (currentMs !== null)
       this.#currentMs = clock.nowMs() - Math.max(0, clock.wallMs() - currentMs)
     this.#writer = writer

@@ -23,14 +23,16 @@ const recordSchema = z.object({
 /** Tells a lost archive from a new one. The operator deletes it to accept the archive as it is. */
 export type ArchiveRecord = z.infer<typeof recordSchema>
 
-/** Returns null unless the copy has used this URL. @throws MeshError ERR_DATA_DIR_UNUSABLE */
-export async function readRecord(folder: string, url: string): Promise<ArchiveRecord | null> {
-  const record = await readJsonFile(archiveRecordPathOf(folder), {
+/**
+ * Returns the record of the archive that the copy used last, which may have another URL.
+ * @throws MeshError ERR_DATA_DIR_UNUSABLE
+ */
+export function readRecord(folder: string, url: string): Promise<ArchiveRecord | null> {
+  return readJsonFile(archiveRecordPathOf(folder), {
     bytesMax: BYTES_MAX,
     read: (fields) => recordSchema.safeParse(fields).data ?? null,
     nextStep: `Check that ${url} has the archive, and delete the damaged file.`,
   })
-  return record?.url === url ? record : null
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */

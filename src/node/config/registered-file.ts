@@ -8,8 +8,7 @@ import { join } from 'node:path'
 import { writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { areTexts, readJsonFileSync } from '../../base/files/json-file.ts'
 import type { Fields } from '../../base/json-fields.ts'
-import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
-import { path } from '../../base/options/forms.ts'
+import { withAbsolutePaths } from '../../databases/options.ts'
 import type { SourcedValue } from './sources.ts'
 
 const fileName = 'registered.json'
@@ -71,7 +70,7 @@ export function withRegistered(
   inFile: SourcedValue,
   { databases, settings }: Registered,
 ): SourcedValue {
-  const [given, saved] = [flagged.value as readonly Fields[], inFile.value as readonly Fields[]]
+  const [given, saved] = [flagged.value as readonly Fields[], resolvedDatabases(inFile)]
   const completed = given.map((database) => {
     const name = String(database['name'])
     const entry = Object.entries(saved.find((other) => other['name'] === name) ?? {})
@@ -81,28 +80,23 @@ export function withRegistered(
   const added = saved
     .filter(({ name }) => databases.includes(String(name)))
     .filter(({ name }) => !given.some((database) => database['name'] === name))
-    .map((database) => ({ ...database, path: absolute(database['path'], inFile.folder) }))
   const source = added.length === 0 ? flagged.source : `${flagged.source} or ${inFile.source}`
   return { ...flagged, source, value: [...completed, ...added] }
 }
 
 /** Returns the names of the file's databases that are not in use as the file has them. */
 export function hiddenDatabases(inUse: SourcedValue, inFile: SourcedValue): string[] {
-  const textOf = (database: Fields | undefined, key: string, { folder }: SourcedValue): unknown => {
-    const value = key === 'path' ? absolute(database?.[key], folder) : database?.[key]
-    return typeof value === 'string' ? value : JSON.stringify(value)
-  }
-  return (inFile.value as readonly Fields[])
+  const textOf = (value: unknown): unknown =>
+    typeof value === 'string' ? value : JSON.stringify(value)
+  const databases = resolvedDatabases(inUse)
+  return resolvedDatabases(inFile)
     .filter((saved) => {
-      const used = (inUse.value as readonly Fields[]).find(({ name }) => name === saved['name'])
-      return Object.keys(saved).some(
-        (key) => textOf(saved, key, inFile) !== textOf(used, key, inUse),
-      )
+      const used = databases.find(({ name }) => name === saved['name'])
+      return Object.keys(saved).some((key) => textOf(saved[key]) !== textOf(used?.[key]))
     })
     .map(({ name }) => String(name))
 }
 
-function absolute(location: unknown, folder: string): unknown {
-  if (typeof location === 'string' && isUrl(location)) return location
-  return path.read(location, folder) ?? location
+function resolvedDatabases({ value, folder }: SourcedValue): Fields[] {
+  return (value as readonly Fields[]).map((database) => withAbsolutePaths(database, folder))
 }

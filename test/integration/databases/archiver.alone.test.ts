@@ -69,6 +69,27 @@ async function primary(url: string, patch: Partial<History> = {}) {
   return { archiver, source, write }
 }
 
+it('names both places when the archive moves, and leaves the former one as it is', async () => {
+  const warn = vi.spyOn(log, 'warn')
+  onTestFinished(() => warn.mockRestore())
+  const [here, there] = [join(folder, 'here'), join(folder, 'there')]
+  const moveTo = async (url: string): Promise<void> => {
+    const { archiver, write } = await primary(url)
+    await write()
+    expect(archiver.view).toMatchObject(CURRENT)
+    archiver.stop()
+  }
+  await moveTo(here)
+  await moveTo(there)
+  const left = await readdir(there, { recursive: true })
+  await moveTo(here)
+  expect(await readdir(there, { recursive: true })).toEqual(left)
+  expect(warn.mock.calls.map(([, message]) => message)).toEqual([
+    expect.stringContaining(`to ${here}, and is now archived to ${there}.`),
+    expect.stringContaining(`to ${there}, and is now archived to ${here}.`),
+  ])
+})
+
 it('makes at most 48 requests in ten idle minutes, and then notices an emptied bucket', async () => {
   const { archiver, write } = await primary(BUCKET)
   await write()

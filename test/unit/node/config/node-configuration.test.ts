@@ -25,6 +25,23 @@ const write = (path: string, text: string): void => {
 }
 
 describe('the configuration file', () => {
+  it.each([
+    ['a registered database', { databases: ['other=./other'] }, ['shop'], []],
+    ['a saved setting', { databases: ['shop=./x.duckdb,role=primary'] }, [], ['shop.archive']],
+    ['a follower', { follow: ['shop'] }, [], ['shop.archive']],
+  ])(
+    'keeps the archive of %s beside itself, whatever the flags',
+    (_, flags, databases, settings) => {
+      write(
+        '.reedbase/reedbase.yaml',
+        'databases: { shop: { path: ./shop.duckdb, role: primary, archive: ./backups } }\n',
+      )
+      write('.reedbase/registered.json', JSON.stringify({ databases, settings }))
+      const shop = load(flags).options.databases.find(({ name }) => name === 'shop')
+      expect(shop?.archive?.url).toBe(join(cwd, '.reedbase/backups'))
+    },
+  )
+
   it('is the one in the data folder by default', () => {
     write('.reedbase/reedbase.yaml', 'name: local1\ndatabases: { users: ./users }\n')
     const { options, file } = load()
