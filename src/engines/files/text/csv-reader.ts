@@ -43,6 +43,8 @@ export function csvSource(text: CsvText, emptyCells: EmptyCells): string {
     `skip = ${text.skipLines}, max_line_size = ${lineBytes}`,
     // DuckDB's own buffer is a multiple of the longest line, which can exceed the memory limit.
     ...(lineBytes > LINE_BYTES_MIN ? [`buffer_size = ${lineBytes + LINE_BYTES_MIN}`] : []),
+    // The parallel reader cannot find the start of a row within a long cell of many lines.
+    ...(lineBytes > LINE_BYTES_MIN ? ['parallel = false'] : []),
     ...(text.isCopy ? ["new_line = '\\n'"] : []),
     ...(hasEmptyTexts ? ['allow_quoted_nulls = false'] : []),
     `columns = {${written.map((cell) => `${cell}: 'VARCHAR'`).join(', ')}}`,

@@ -111,7 +111,8 @@ async function readDirectly(
     const lines = new LineNotices()
     return { sql, layout, evidence, emptyCells, lines, canResume: true }
   } catch (error) {
-    if (readFailure(error).kind === 'Invalid Input') return null
+    // DuckDB calls it not implemented when a line is longer than its whole buffer.
+    if (['Invalid Input', 'Not implemented'].includes(readFailure(error).kind)) return null
     throw error
   }
 }

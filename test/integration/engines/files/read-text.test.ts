@@ -54,6 +54,15 @@ describe('readTextFiles', () => {
     expect(table.notices).toEqual([])
   })
 
+  it('reads a cell of many lines that is longer than the buffer of DuckDB', async () => {
+    const cell = `"${`${'x'.repeat(997)},y\n`.repeat(40_000)}"`
+    const rows = '1,a\n'.repeat(20_000)
+    const { table } = await reader.read([
+      await reader.put('a.csv', `id,note\n${rows}2,${cell}\n${rows}`),
+    ])
+    expect(table).toMatchObject({ rows: 40_001, notices: [] })
+  })
+
   it('matches the columns of several files by name', async () => {
     const files = [
       {
