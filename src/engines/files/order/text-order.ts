@@ -22,6 +22,7 @@ const UNITS_MAX = 24
 const DATE_WORDS_MAX = 80
 const RANGES_MAX = 64
 const EXAMPLES = 16
+const HAS_YEAR = /(?<!\d)[12]\d{3}(?!\d)/
 const START_OF_PERIOD = /^(?:[-/.]01(?:[ T]00:[0:.]+)?|[ T]00:[0:.]+|:00)$/
 
 /**
@@ -43,7 +44,7 @@ export function suspect(counts: ReadonlyMap<string, number>): Suspicion | null {
   const step = Math.ceil(all.length / EXAMPLES)
   return {
     hasDates: [...measures.values()].filter(({ isDate }) => isDate).length * 2 > measures.size,
-    misplaced: findMisplaced(all, (text) => measures.get(text) ?? null),
+    misplaced: findMisplaced(all, (text) => measures.get(text) ?? null) ?? findOtherKind(measures),
     examples: all.filter((_, at) => at % step === 0 || at === all.length - 1),
   }
 }
@@ -170,6 +171,18 @@ function findMisplaced(
     if (!isRight) return pair
   }
   return null
+}
+
+/**
+ * Finds a date beside a quantity, such as a spreadsheet's day number. The two have no order, even
+ * if their numbers rise. A year counts as either kind, and so does a word that may be no month.
+ */
+function findOtherKind(measures: ReadonlyMap<string, Measure>): Suspicion['misplaced'] {
+  const entries = [...measures]
+  const [date] = entries.find(([, { isDate, needsMonth }]) => isDate && needsMonth !== true) ?? []
+  const [quantity] = entries.find(([text, { isDate }]) => !isDate && !HAS_YEAR.test(text)) ?? []
+  if (date === undefined || quantity === undefined) return null
+  return date < quantity ? [date, quantity] : [quantity, date]
 }
 
 function shapeOf(text: string): string {

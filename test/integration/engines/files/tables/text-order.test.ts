@@ -81,6 +81,11 @@ describe('the rule', () => {
     expect(columns.filter((values) => !isDoubted(values))).toEqual([])
   })
 
+  it('doubts a quantity among dates, although their numbers rise, but no year', () => {
+    expect(isDoubted(['2019-01', '2019-02', '45123'])).toBe(true)
+    expect(isDoubted(['2019-01', '2019-02', '2020'])).toBe(false)
+  })
+
   it('knows a single date by the name of its month', () => {
     const dates = [
       'Sep 28, 2019',
