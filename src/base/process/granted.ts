@@ -1,4 +1,7 @@
-/** What this process may use: the host's resources, within the limits of each enclosing control group. */
+/**
+ * What this process may use: the host's resources, within the limits of each enclosing control
+ * group.
+ */
 import { availableParallelism, totalmem } from 'node:os'
 import { type CgroupReading, readCgroup } from './cgroup.ts'
 

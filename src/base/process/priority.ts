@@ -47,7 +47,8 @@ export function raisePriority(clock: Clock): void {
       if (nice !== state.nice) setAllThreads(nice)
       state.nice = nice
     } catch {
-      // The process is out of file descriptors, which the load reading reports. The next review tries again.
+      // The process is out of file descriptors, which the load reading reports. The next review
+      // tries again.
     }
   }
   state.timer = clock.setTimer(REVIEW_MS, review, 'on-beat')

@@ -191,7 +191,8 @@ export class FreshReads {
 
   /**
    * Calls back later with the position that a read's level requires, if the copy has it or gets it
-   * within a moment. One answer of the primary releases all reads whose copies are known to be level.
+   * within a moment. One answer of the primary releases all reads whose copies are known to be
+   * level.
    */
   whenReached({ peerId, level, asksPrimary }: StandingDemand, finish: Finish<string>): void {
     const waitFor = (required: Promise<string | null>): void => {

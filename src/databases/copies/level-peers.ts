@@ -11,7 +11,9 @@ import { isAtOrBefore, laterPosition } from '../../query-protocol/core/position.
 /** After this time, or if the peer lags, the local server is asked as usual. */
 const ANSWER_MS = 50
 const TRY_AGAIN_MS = 500
-/** The mean wait is of about this many reads, and holds this long, so that replicas are tried again. */
+/**
+ * The mean wait is of about this many reads, and holds this long, so that replicas are tried again.
+ */
 const WAIT = { reads: 4, holdsMs: 5_000 } as const
 const PEERS_MAX = 1_024
 
@@ -63,7 +65,10 @@ export class LevelPeers {
     return null
   }
 
-  /** Call it when a copy may have restarted. Answers that are under way then count for no other read. */
+  /**
+   * Call it when a copy may have restarted. Answers that are under way then count for no other
+   * read.
+   */
   forget(): void {
     this.#peers.clear()
   }

@@ -12,7 +12,9 @@ const FILL_AFTER_MS = 20
 const FILL_EVERY_MS = 100
 
 export interface Receipt {
-  /** `SYSTEM/TIMELINE` of the primary that took the writes. Null while it may still become known. */
+  /**
+   * `SYSTEM/TIMELINE` of the primary that took the writes. Null while it may still become known.
+   */
   history: string | null
   /** Covers the writes. Null until it is known, and for good if that primary has not told it. */
   position: string | null

@@ -4,8 +4,8 @@
  * and asks for the next. Most work needs no wait: a warm request passes `reading`, `classifying`,
  * `reviewing` and `sending` in one call, and its answer bypasses the machine.
  *
- * Every way to `sending` and `passing` ends at the gate (databases/copies/gate.ts): without a permit
- * for its server, a request waits, moves or fails.
+ * Every way to `sending` and `passing` ends at the gate (databases/copies/gate.ts): without a
+ * permit for its server, a request waits, moves or fails.
  *
  * A plain read of a session at rest takes a shorter way: `holding`, if it runs at a replica, and
  * `passing`. Anything but its usual answer ends these states, and the general way takes it over.

@@ -11,7 +11,9 @@ export interface Placed {
   readonly report: RouteReport
   readonly access: Access
   readonly hints: Partial<RouteHints>
-  /** False if it was taken for a question about the server itself. The gate does not look at this. */
+  /**
+   * False if it was taken for a question about the server itself. The gate does not look at this.
+   */
   readonly isForData: boolean
   readonly owner: Database
   readonly cluster: Database['cluster']

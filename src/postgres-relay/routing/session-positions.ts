@@ -51,7 +51,9 @@ export class SessionPositions {
       : position
   }
 
-  /** Whether a value needs `take`. One that `isSetAgain` gets the verdict that a new session would. */
+  /**
+   * Whether a value needs `take`. One that `isSetAgain` gets the verdict that a new session would.
+   */
   isNew(text: string, isSetAgain: boolean): boolean {
     const accepted = this.#accepted
     return text !== accepted?.text || (isSetAgain && accepted.epoch !== this.#deps.owner().epoch)

@@ -104,7 +104,9 @@ function takesIn(one: Process, { folder, machine }: Process): boolean {
   )
 }
 
-/** The processes of which one knows an address of the next, by its seeds, its folder or its table. */
+/**
+ * The processes of which one knows an address of the next, by its seeds, its folder or its table.
+ */
 function groupsOf(running: readonly Process[]): Process[][] {
   const knows = ({ seeds, folder, machine }: Process, other: Process) => {
     const inTable = machine.members().map(({ signed }) => signed.record)

@@ -95,8 +95,8 @@ export async function filesFinding(pid: number | null): Promise<Finding | null> 
 }
 
 /**
- * Warns if the node has spent a good part of its time waiting for a CPU. Returns null otherwise, and
- * if the system does not say.
+ * Warns if the node has spent a good part of its time waiting for a CPU. Returns null otherwise,
+ * and if the system does not say.
  * @param procRoot for tests
  */
 export async function cpuWaitFinding(pid: number, procRoot = '/proc'): Promise<Finding | null> {

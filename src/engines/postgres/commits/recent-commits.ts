@@ -15,10 +15,10 @@ const EXAMINED_MAX = 4_096
 export const COMMITS_MAX = 128
 
 /**
- * Whether the position $1 exists, is unsent, and can stand for no commit that has yet to become visible. A
- * commit is in the log for a while before that: until it is flushed, or a standby has it. No later
- * reader gets this position if the log has grown beyond it and a page's header. Otherwise each
- * running transaction must be waiting for something that comes before a commit.
+ * Whether the position $1 exists, is unsent, and can stand for no commit that has yet to become
+ * visible. A commit is in the log for a while before that: until it is flushed, or a standby has
+ * it. No later reader gets this position if the log has grown beyond it and a page's header.
+ * Otherwise each running transaction must be waiting for something that comes before a commit.
  */
 export const IS_SETTLED_QUERY = `SELECT CASE
   WHEN pg_catalog.pg_current_wal_flush_lsn() >= $1::pg_catalog.pg_lsn THEN false

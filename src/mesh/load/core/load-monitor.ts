@@ -208,7 +208,9 @@ export class LoadMonitor {
     return isIgnored ? Infinity : Math.ceil(this.#cores)
   }
 
-  /** Returns the CPU of the last moments if that should move the database's reads; otherwise null. */
+  /**
+   * Returns the CPU of the last moments if that should move the database's reads; otherwise null.
+   */
   strainFor(database: string): number | null {
     const { cpuPercent } = this.thresholdsFor(database)
     if (cpuPercent >= 100 || this.#drill !== null) return null

@@ -93,7 +93,9 @@ function linuxReader(procRoot: string): () => HostMemory | Promise<HostMemory> {
   }
 }
 
-/** `MemAvailable` leaves out the cache of ZFS, which shrinks to its minimum when memory is needed. */
+/**
+ * `MemAvailable` leaves out the cache of ZFS, which shrinks to its minimum when memory is needed.
+ */
 function reclaimableZfsBytes(file: string): number {
   const text = existsSync(file) ? (readPseudoFile(file) ?? '') : ''
   const bytesOf = (name: string): number =>

@@ -290,7 +290,10 @@ export class Membership {
     return this.#finish(nowMs)
   }
 
-  /** Lists the members of an earlier run that the table lacks or has older, as failed, left or removed. */
+  /**
+   * Lists the members of an earlier run that the table lacks or has older, as failed, left or
+   * removed.
+   */
   restore(nowMs: number, saved: readonly SavedMember[]): MembershipEffect[] {
     if (this.selfState === 'left') return []
     for (const member of saved) this.#components.tableMerge.restore(nowMs, member)

@@ -1,7 +1,7 @@
 /**
  * The one exception to the rule that an overloaded node gives way. A node that has to wait for its
- * own CPU is slow to forward, while the copy beside it may be quicker than the node's load suggests:
- * the node may have a CPU limit to itself.
+ * own CPU is slow to forward, while the copy beside it may be quicker than the node's load
+ * suggests: the node may have a CPU limit to itself.
  *
  * Only reads during the starvation count. The local copy is tried only if forwarding takes several
  * times as long as it should, and both figures fade, so that each way is measured again.

@@ -18,7 +18,9 @@ export class OwnProbation {
   readonly #notes = new RecentMap<string, Omit<Probation, 'by'>>(MEMBERS_MAX)
   #reportedUntilMs: number | null = null
 
-  /** Takes the note of a ping or an ack. Returns true if the probation has begun, anew, or ended. */
+  /**
+   * Takes the note of a ping or an ack. Returns true if the probation has begun, anew, or ended.
+   */
   handleProbe(nowMs: number, from: string, note: ProbationNote | undefined): boolean {
     if (note === undefined && this.#reportedUntilMs === null) return false
     if (note === undefined) this.#notes.delete(from)
