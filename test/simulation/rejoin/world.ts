@@ -83,7 +83,7 @@ export class World {
     const { clock } = this
     for (const untilMs = clock.nowMs() + ms; clock.nowMs() < untilMs;) {
       clock.advance(Math.min(untilMs, clock.nextMs) - clock.nowMs())
-      for (let turn = 0; turn < 30; turn++) await null
+      for (let turn = 0; turn < 30; turn++) await Promise.resolve()
     }
   }
 }

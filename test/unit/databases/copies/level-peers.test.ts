@@ -32,7 +32,7 @@ it('names no position while the peer lags or the primary is silent, and tries ag
   expect(await peers.positionAt('c')).toBeNull()
   log.shown = at(6)
   expect(await peers.positionAt('c')).toBeNull()
-  await clock.advance(500)
+  clock.advance(500)
   expect(await peers.positionAt('c')).toBe(at(6))
   log.written = null
   expect(await peers.positionAt('c')).toBeNull()

@@ -1,8 +1,8 @@
 /**
  * Estimates when a copy would answer a read:
  *
- *     total = distance + question to the primary + wait for lag + wait for the own CPU + queue +
- * service
+ *     total = distance + question to the primary + wait for lag + wait for the own CPU
+ *           + queue + service
  *
  * As in C3 (Suresh et al., NSDI 2015), the queue counts this node's unfinished statements, which
  * it knows at once. As in Prequal (Wydrowski et al., NSDI 2024), a copy is judged by its measured
