@@ -39,7 +39,7 @@ run_step() {
   local step=$1 began=$SECONDS own=${group:+$group/$1} outcome=passed
   echo "== $step"
   # Only a pass removes this mark, so a step also fails the run if its runner is killed.
-  touch "$records/$step.owed"
+  touch "$records/$step.owed" "$records/$step.log"
   install -m 666 /dev/null "$records/$step.files"
   own=$own CI_FILE_COSTS=$records/$step.files in_step "step_$step" >"$records/$step.log" 2>&1 &
   # A pipe would stay open while any process of the step lives.

@@ -131,13 +131,11 @@ function shown({ sql, warnings, typed }: StatementPlan) {
 }
 
 it("counts a client's read once, whatever the node asks to plan it", async () => {
-  const reads = async () =>
-    (
-      await callControlOnce(
-        { dataDir: join(folder, 'data') },
-        { method: 'nodes', database: 'shop' },
-      )
-    ).reads?.total ?? 0
+  const reads = async () => {
+    const request = { method: 'nodes', database: 'shop' } as const
+    const view = await callControlOnce({ dataDir: join(folder, 'data') }, request)
+    return (view as { reads?: { total: number } }).reads?.total ?? 0
+  }
   await clients[0]!.query('CREATE TABLE counted (id int)')
   const before = await reads()
   await clients[0]!.query('SELECT id + 1 FROM counted')
