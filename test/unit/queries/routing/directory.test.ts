@@ -81,6 +81,7 @@ function setUp({
     member: () => member,
     paths: () => [],
     ownProbation: () => null,
+    twinsOf: () => null,
   } as unknown as Membership
   const engines = new Map(
     offers(role).map(({ name }) => [
