@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { Hedging, type HedgingOptions } from '../../../src/queries/routing/core/hedging.ts'
 import type { AdmissionOptions } from '../../../src/queries/admission/core/options.ts'
 import { Admission } from '../../../src/queries/admission/core/admission.ts'
@@ -243,7 +243,7 @@ function setUp({
       },
       { remote: { kind: 'local-client' }, signal, rights },
     )
-  return { service, asked, inFlight, outcomes, probed, clock, ask }
+  return { service, asked, inFlight, outcomes, probed, clock, ask, databases }
 }
 
 async function read(response: QueryResponse): Promise<string[]> {
@@ -460,6 +460,18 @@ describe('a query', () => {
     expect(await read(response)).toEqual(['here'])
     expect(response.trailer()).toMatchObject({ rows: 1, load })
     expect(inFlight).toEqual([1, 0])
+  })
+
+  it.each([
+    ['its own copy', {}],
+    ['a peer', { local: overloaded, peers: [{ peerId: 'a' }] }],
+  ])('reaches %s only with a permit', async (_where, setup) => {
+    const { ask, asked, inFlight, databases } = setUp(setup)
+    const { gate } = databases.get('db').reads
+    vi.spyOn(gate, 'toCarryAtOnce').mockReturnValue(null)
+    vi.spyOn(gate, 'toCarry').mockRejectedValue(new MeshError('ERR_QUERY_CANCELLED', 'no permit'))
+    await expect(ask()).rejects.toThrow('no permit')
+    expect([...asked, ...inFlight]).toEqual([])
   })
 
   it('reports the load without itself', async () => {
