@@ -197,14 +197,16 @@ export class AlertSignals implements NodeListener {
   #stateSignals({ quorum, partition }: MonitoredStatus, members: readonly MemberView[]): Signal[] {
     const problem = this.#sources.recording?.problem() ?? null
     const away = membersAway({ members, partition }).map(({ name }) => name)
+    // Once enough members are back, the quorum returns by itself in a moment.
+    const lacksMembers = !quorum.hasQuorum && quorum.reachable < quorum.needed
     // The first of them may have failed before the partition was found.
     const among = away.length < (partition?.away ?? 0) ? 'among them ' : ''
     return [
       {
         rule: 'quorum',
-        value: quorum.hasQuorum ? 0 : 1,
-        detail: quorum.hasQuorum ? '' : lostQuorumText(quorum),
-        remedy: quorumAdvice(members, quorum),
+        value: lacksMembers ? 1 : 0,
+        detail: lacksMembers ? lostQuorumText(quorum) : '',
+        remedy: quorumAdvice(members),
       },
       {
         rule: 'partition',
