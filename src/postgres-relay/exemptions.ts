@@ -1,6 +1,4 @@
-/**
- * Finds out whether a batch may pass the gate unchecked. Whatever is not known to needs a permit.
- */
+/** Finds the batches that may pass the gate unchecked. An unknown statement needs a permit. */
 import type { Exemption } from '../databases/copies/gate.ts'
 import type { StatementKind } from '../engines/postgres/statements/statement-kinds.ts'
 import { endsBlock } from './blocks/movable-block.ts'

@@ -14,7 +14,7 @@ export interface Borrowing {
   readonly isReadOnly: boolean | undefined
 }
 
-/** What has become of the write at a position. */
+/** The verdict on the write at a position. */
 export type Fate = 'there' | 'lost' | 'unknown'
 
 /** One copy of a database: the local one, a listed server, or the one at a peer. */

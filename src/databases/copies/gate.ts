@@ -19,7 +19,7 @@ import type { SilentReplicas } from './silent-replicas.ts'
 const CATCH_UP_MS = 10_000
 const CATCH_UP_POLL_MS = 50
 
-/** What a read must see at one copy. */
+/** The commits that a read must see at one copy. */
 export interface Demand {
   readonly peerId: string
   readonly level: ReadLevel
@@ -45,7 +45,7 @@ export interface StandingDemand extends Demand {
  */
 export type Exemption = 'primary' | 'reads-nothing' | 'same-snapshot' | 'forwarded'
 
-/** What the gate has checked. */
+/** The facts on which the gate has given a permit. */
 interface Checks {
   readonly demand: Demand
   /** The position that the level required. Empty if it required none. */
@@ -100,7 +100,7 @@ export function assertPermit(permit: Permit | null, peerId: string): asserts per
   assert(permit?.isFor(peerId) === true, 'no statement reaches a copy without a permit')
 }
 
-/** What the node knows and can ask of the copies' positions (fresh-reads.ts). */
+/** The gate's source of the copies' positions. fresh-reads.ts implements it. */
 export interface CopyPositions {
   readonly positions: Pick<ReadPositions, 'isSuperseded'>
   readonly progress: Pick<ReplicaProgress, 'hasReached'>

@@ -11,9 +11,7 @@ import { isAtOrBefore, laterPosition } from '../../query-protocol/core/position.
 /** After this time, or if the peer lags, the local server is asked as usual. */
 const ANSWER_MS = 50
 const TRY_AGAIN_MS = 500
-/**
- * The mean wait is of about this many reads, and holds this long, so that replicas are tried again.
- */
+/** The mean wait covers about `reads` reads. It expires, so that replicas are tried again. */
 const WAIT = { reads: 4, holdsMs: 5_000 } as const
 const PEERS_MAX = 1_024
 

@@ -27,7 +27,7 @@ export interface SynchronousStandbysDeps {
 export class SynchronousStandbys {
   readonly #deps: SynchronousStandbysDeps
   readonly #question: SharedQuestion<StandbysAnswer>
-  /** Null before the first answer of this epoch. */
+  /** The primary's last answer about its standbys; null before the first of this epoch. */
   #last: { readonly answer: StandbysAnswer; readonly atMs: number } | null = null
   /** Whether the primary had synchronous standbys when it last answered, in whatever epoch. */
   wasSynchronous = false

@@ -105,7 +105,7 @@ export class SessionSettings {
   #lastReport: (SettingValues & CopyAccess) | null = null
   /** The messages of those warnings that the session gets only once. */
   readonly #warned = new Set<string>()
-  /** As in PostgreSQL, a program's own setting stays defined, and empty, once it has been set. */
+  /** The custom settings that were ever set. As in PostgreSQL, they stay defined after a reset. */
   readonly #customNames = new Set<string>()
   #knownRouting: Routing | null = null
   #hasQueried = false

@@ -34,7 +34,7 @@ export class SessionPositions {
   #carried = ''
   /** The receipt of the last commit of a statement that the server has called a write. */
   #write: Receipt | null = null
-  /** That of the last answer of the primary, where any query may write through a function. */
+  /** The receipt of the primary's last answer, since any query there may write in a function. */
   #visit: Receipt | null = null
   /** The last epoch in which no failover had put any of these in doubt. */
   #soundEpoch = -1

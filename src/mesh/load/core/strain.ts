@@ -11,7 +11,7 @@ const GLANCES = 4
 /** The node's wait for the CPU is the mean of about this many glances. */
 const WAIT_GLANCES = 4
 
-/** What has happened since the last glance. */
+/** A quick reading of the CPU, which covers the time since the previous one. */
 export interface Glance {
   readonly cpuPercent: number
   /** The mean time that this thread has waited for a CPU after it woke; null if unknown. */

@@ -8,7 +8,7 @@ import type { MemberMemory } from '../snapshot/member-memory.ts'
 
 /** A member that has just left is still closing its connections. */
 const LEAVING_MS = 3_000
-/** Of the application nodes, which come and go in numbers, only the latest are looked for. */
+/** Limit for the departed application nodes that are looked for, since many come and go. */
 const APPLICATIONS_MAX = 4
 
 export interface AbsentMember {

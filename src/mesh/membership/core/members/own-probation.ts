@@ -1,9 +1,9 @@
-/** What this node knows of its own probation. Members that keep it out say so in their probes. */
+/** Tracks this node's own probation. Members that keep it out say so in their pings and acks. */
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import type { Evidence, ProbationNote } from '../types.ts'
 
 const MEMBERS_MAX = 64
-/** A note is as old as its way here, which a stall of this node can make long. */
+/** Notes can arrive late, so only an end that is this much later counts as a new probation. */
 const LATER_MS_MIN = 5_000
 
 export interface Probation {

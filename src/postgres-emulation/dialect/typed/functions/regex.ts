@@ -38,8 +38,9 @@ const CLASSES: Readonly<Record<string, string>> = {
   '[:space:]': SPACES,
   '[:ascii:]': '[:ascii:]',
 }
-/** An unclosed bracket takes the rest of the pattern, so that the rest is scanned only once. */
+/** Matches one token of a regular expression. */
 const TOKEN =
+  // An unclosed bracket takes the rest of the pattern, so that rest is scanned only once.
   // eslint-disable-next-line regexp/no-super-linear-move
   /\[\^?\]?(?:\[:\w+:\]|\\.|[^\]\\])*(?:\]|\\?$)|\\u[\da-f]{4}|\\.|\(\?.|\{\d+(?:,\d*)?\}|./gisu
 const CLASS_ITEM = /\[:\w+:\]|\[[.=]|\\u[\da-f]{4}|\\.|./gisu
