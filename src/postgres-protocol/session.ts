@@ -62,8 +62,8 @@ export interface ClientSession {
   receive(messages: Buffer): void
   /** Resumes output after the client has read the buffered messages. */
   handleDrained(): void
-  /** Whether the client has only a part of a message, so that no other can follow. */
-  readonly isWithinMessage?: boolean
+  /** The bytes that the client lacks of a message. No other can follow until it has them. */
+  readonly missingBytes?: number
   /** Cancels the running statement, for a cancel request with this session's key. */
   cancel(): void
   /** Waits for the end of the current transaction, at most until the signal aborts. */

@@ -13,6 +13,7 @@ import type { WorkerStatements } from '../engines/postgres/statements/worker-sta
 import type { ReportFields } from '../postgres-protocol/wire/server-messages.ts'
 import { isolationQuestion, isReadCommittedOn, READ_COMMITTED } from './blocks/default-isolation.ts'
 import { TIME_CHANGED } from './blocks/kept-time.ts'
+import { PortalRest, unnamedPortalUses } from './blocks/unnamed-portal.ts'
 import type { Exchange } from './exchange.ts'
 import { exemptionOf } from './exemptions.ts'
 import { isCancellable } from './failures/cancelled-batch.ts'
@@ -41,6 +42,8 @@ import type { Waits } from './waits.ts'
 const MOVE_BLOCK_AFTER_MS = 1_000
 /** A replica that takes longer to end a block loses the connection, so that the write goes on. */
 const ROLLBACK_MS = 500
+/** A move waits this long for the rows that are left in the unnamed portal. */
+const PORTAL_REST_MS = 500
 /** The classes of SQLSTATEs for a wrong value, a missing right or a missing object. */
 const WRONG_SETTING = /^(?:22|42)/
 
@@ -291,8 +294,16 @@ export class Attempt {
       if (this.#mayWrite) exchange.traits.habit.handleMoved(clock.nowMs(), backend.block)
       if (!this.#canMove(kinds)) return this.#stayOrRefuse(kinds, refusal)
     }
-    exchange.delivery.handleMoved(exchange.takeBlock(refusal, kinds), cause)
-    await waitAtMost(clock, ROLLBACK_MS, exchange.ask({ sql: 'ROLLBACK' }))
+    const [{ block, link }, rest] = [backend, new PortalRest()]
+    block.hasPortalRows &&= unnamedPortalUses(this.request.messages)[0] !== 'replaces'
+    if (block.hasPortalRows) {
+      backend.write(translator.askPortalRest(rest))
+      await waitAtMost(clock, PORTAL_REST_MS, exchange.untilReady())
+      // A setback has dealt with the block.
+      if (backend.link !== link) return
+    }
+    exchange.delivery.handleMoved(exchange.takeBlock(refusal, kinds, rest), cause)
+    if (translator.isQuiet) await waitAtMost(clock, ROLLBACK_MS, exchange.ask({ sql: 'ROLLBACK' }))
     if (translator.isIdle) await exchange.leave()
     if (backend.link !== null) exchange.abandon()
   }

@@ -8,6 +8,7 @@ import type { Permit } from '../databases/copies/gate.ts'
 import type { Unwatch } from '../databases/copies/silent-replicas.ts'
 import { cancelledError } from '../engines/engine-errors.ts'
 import {
+  type DatabaseIdentity,
   isStandby,
   type LinkReceiver,
   type ServerLink,
@@ -15,7 +16,7 @@ import {
 import type { Activity } from '../postgres-protocol/session.ts'
 import { MovableBlock } from './blocks/movable-block.ts'
 import type { DeliveryMachine } from './failures/delivery-machine.ts'
-import { ServerRefusal } from './failures/report.ts'
+import { fatal, ServerRefusal } from './failures/report.ts'
 import { TOO_MANY_PINS } from './failures/server-errors.ts'
 import type { RelayInspection } from './inspection.ts'
 import type { Listening } from './listening/listening.ts'
@@ -26,6 +27,11 @@ import type { LeadingReset } from './state/leading-reset.ts'
 /** After a server has failed, a session waits this long for another one. */
 const RECOVERY_MS = 10_000
 const RETRY_MS = 100
+const DATABASE_REPLACED = fatal(
+  '57P01',
+  'terminating connection because its database was dropped or renamed, and another has that name',
+  'Connect again.',
+)
 
 export interface BackendDeps {
   readonly inspection: RelayInspection
@@ -56,6 +62,8 @@ export class Backend {
   #use: 'held' | 'parked' | 'wanted' = 'held'
   isPinned = false
   #isClosed = false
+  /** The database of the last connection. It can be dropped while the session has none. */
+  #database: DatabaseIdentity | null = null
   /** When and at which node the server of the session failed; null once it has another. */
   #failure: { readonly atMs: number; readonly peerId: string } | null = null
   /** Null unless the session waits for a replica. */
@@ -106,7 +114,7 @@ export class Backend {
         this.wait = null
       }
     if (this.#isClosed) taken.link.release('clean')
-    else this.#attach(taken.link, need)
+    else if (!this.#attach(taken.link, need)) throw new ServerRefusal(DATABASE_REPLACED)
     return taken.permit
   }
 
@@ -134,8 +142,7 @@ export class Backend {
     const { routes, translator, delivery, receiver } = this.#deps
     if (!delivery.isPlain || !translator.travelsLight) return false
     const link = need === 'read' || need === 'write' ? routes.takeAgain(need, receiver) : null
-    if (link !== null) this.#attach(link, need)
-    return link !== null
+    return link !== null && this.#attach(link, need)
   }
 
   /** Keeps the connection for a new transaction, if its route holds for that. Says whether. */
@@ -147,9 +154,18 @@ export class Backend {
     return need === this.need && routes.fits(link)
   }
 
-  #attach(link: ServerLink, need: Need): void {
+  /** Returns false if the connection leads to a successor of the session's database. */
+  #attach(link: ServerLink, need: Need): boolean {
     const { routes, translator, delivery } = this.#deps
     assert(this.link === null, 'a session uses one connection at a time')
+    const { database } = link.state
+    if (database !== null && !routes.isAtWorker) {
+      if (database.name === this.#database?.name && database.oid !== this.#database.oid) {
+        link.release('clean')
+        return false
+      }
+      this.#database = database
+    }
     this.link = link
     this.need = need
     this.block.clear()
@@ -160,6 +176,7 @@ export class Backend {
     if (first !== null) this.write(first)
     if (this.#failure !== null) this.#report('session-moved', this.#failure.peerId)
     this.#failure = null
+    return true
   }
 
   /** Returns false when the server takes no more. */

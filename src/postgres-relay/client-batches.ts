@@ -78,6 +78,13 @@ export function isPreparation(types: readonly number[]): boolean {
   return types.length === 3 && types[0] === parse && types[1] === describe && types[2] === flush
 }
 
+/** Whether the messages prepare or describe statements, and run none. */
+export function onlyPrepares(messages: Buffer): boolean {
+  const prepares = (type: number): boolean =>
+    type === parse || type === describe || type === flush || type === FrontendMessage.sync
+  return typesIn(messages).every(prepares) && !leavesBatchOpen(messages)
+}
+
 /** Whether the messages end within a batch, in whose transaction anything may follow. */
 export function leavesBatchOpen(messages: Buffer): boolean {
   if (endsBatch(lastTypeIn(messages))) return false

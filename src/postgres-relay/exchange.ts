@@ -22,6 +22,7 @@ import { BlockTies } from './blocks/block-ties.ts'
 import { boundCalls } from './blocks/bound-calls.ts'
 import { KeptTime } from './blocks/kept-time.ts'
 import { readsNow } from './blocks/movable-block.ts'
+import { mayLeaveRows, type PortalRest, unnamedPortalUses } from './blocks/unnamed-portal.ts'
 import {
   endsBatchOrCopy,
   firstBatch,
@@ -498,6 +499,8 @@ export class Exchange implements LinkReceiver {
       isFailed: translator.isFailed,
     })
     if (!translator.isInTransaction) return
+    const use = request === null ? undefined : unnamedPortalUses(request.messages).at(-1)
+    if (use !== undefined) backend.block.hasPortalRows = mayLeaveRows(use) && !translator.isFailed
     for (const [name, isBound] of request === null ? [] : portalSteps(request.messages))
       backend.block.handlePortal(name, isBound && this.#portal === null && !translator.isFailed)
     for (const question of [backend.block.question(), backend.block.timeQuestion()])
@@ -505,11 +508,11 @@ export class Exchange implements LinkReceiver {
   }
 
   /** Returns the steps that open the replica's block elsewhere, and keeps its time for that. */
-  takeBlock(refusal: ReportFields, next: Kinds): ReopenedBlock {
+  takeBlock(refusal: ReportFields, next: Kinds, rest?: PortalRest): ReopenedBlock {
     const [{ block }, { current }] = [this.backend, this]
     const keptTime = block.hasReadNow ? new KeptTime(block.time) : null
     current.change({ keptTime })
-    return block.reopen(refusal, next)
+    return block.reopen(refusal, next, rest)
   }
 
   /** Sets the connection aside, unless the server shows state there that cannot move. */

@@ -10,7 +10,7 @@ import { portalLeftBy, type TimeReads, whyAtPrimary, whyBlockMoves } from './blo
 import { readsNowLast } from './blocks/block-ties.ts'
 import { hidesSettings } from './blocks/code-settings.ts'
 import { endsBlock } from './blocks/movable-block.ts'
-import { leavesBatchOpen, opensPortal, valuesIn } from './client-batches.ts'
+import { leavesBatchOpen, onlyPrepares, opensPortal, valuesIn } from './client-batches.ts'
 import { RECORDED_BYTES_MAX } from './failures/sent-messages.ts'
 import type { Request } from './request.ts'
 import type { Need, Routes } from './routing/routes.ts'
@@ -167,10 +167,9 @@ function whyPortalStays(request: Request, at: Situation): StayReason | null {
   const portal = portalLeftBy(request.messages)
   if (portal === null) return null
   const { routes, translator } = at
-  if (portal === 'unnamed')
-    return routes.statements.records.isTieUnused(request.texts.run?.at(-1) ?? '')
-      ? null
-      : 'fetch-size'
+  const [{ records }, last] = [routes.statements, request.texts.run?.at(-1) ?? '']
+  if (portal === 'unnamed') return records.isTieUnused(last) ? null : 'fetch-size'
+  if (portal === 'one-row') return records.wasTieUsed(last) ? 'fetch-size' : null
   const leavesState = request.kinds?.some(
     ({ tie, codeSettings }) => tie === 'state' || codeSettings,
   )
@@ -190,6 +189,8 @@ export function needToGoOn(request: Request, { movable }: Transaction, at: Situa
   const { isFull, hasReadNow } = backend.block
   if (!backend.isOnReplica || !backend.isOnStandby || isFull) return atPrimary('needs-server')
   const { messages, texts, kinds } = request
+  // A replica prepares a write, too. Its Bind will replace the portal, whose rows need not move.
+  if (backend.block.hasPortalRows && onlyPrepares(messages)) return ANY_COPY
   const timeReads = movable === 'may-write' ? null : hasReadNow ? 'all' : timeReadsOf(request, at)
   const keepsLong = backend.link?.state.allowsLongReads === true || needsReplicaTime(at)
   const reason =

@@ -524,7 +524,9 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
   end(report: ReportFields | null): void {
     this.#stop(report?.['C'] ?? null)
     this.#exchange.routes.consistency.handleAnswer()
-    this.#deps.output.end(report === null ? undefined : new ServerMessages().error(report).take())
+    // No error can follow a part of a message.
+    const isSilent = report === null || this.missingBytes > 0
+    this.#deps.output.end(isSilent ? undefined : new ServerMessages().error(report).take())
   }
 
   close(): void {
@@ -571,8 +573,8 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     return translator.isInTransaction ? !translator.isFailed : delivery.isBlockMoving
   }
 
-  get isWithinMessage(): boolean {
-    return this.#exchange.translator.isWithinMessage
+  get missingBytes(): number {
+    return this.#exchange.translator.missingBytes
   }
 
   get application(): string {

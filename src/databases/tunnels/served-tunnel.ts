@@ -197,6 +197,7 @@ export class ServedTunnel implements TunnelHandler {
           ...(link.state.isShared && { isShared: true }),
           ...(link.state.isDirect && { isDirect: true }),
           ...(link.state.allowsLongReads && { allowsLongReads: true }),
+          ...(link.state.database !== null && { database: link.state.database }),
           mayPin: link.mayPin(),
           isForSession: link.isForSession,
           ...(take.role !== undefined && { user: take.role.user, isPooled: true }),

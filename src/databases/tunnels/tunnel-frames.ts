@@ -10,7 +10,7 @@ import { fieldsOf } from '../../base/json-fields.ts'
 import { databaseNameForm } from '../../base/name-forms.ts'
 import { passwordOf, type RoleLogin } from '../../engines/postgres/connections/role-login.ts'
 import { readKeys } from '../../engines/postgres/connections/scram-keys.ts'
-import type { LinkState } from '../../engines/postgres/links/server-link.ts'
+import type { DatabaseIdentity, LinkState } from '../../engines/postgres/links/server-link.ts'
 import { decodeFailure, encodeFailure } from '../../query-protocol/wire/failures.ts'
 import { decodeFrame } from '../../query-protocol/wire/messages.ts'
 
@@ -73,6 +73,7 @@ export interface TakenBody {
   /** Whether it leads through no pooler at all. */
   readonly isDirect?: boolean
   readonly allowsLongReads?: boolean
+  readonly database?: DatabaseIdentity
 }
 
 /** The facts about a server that may change while a session has its connection. */
@@ -133,6 +134,7 @@ export function takenFrame(taken: TakenBody): Buffer {
 export function readTaken(body: Buffer): TakenBody {
   const { id, reported, processId, mayPin, isForSession, user, ...flags } = readObject(body)
   const { isPooled, isSingleUse, isShared, isDirect, allowsLongReads } = flags
+  const { name, oid } = fieldsOf(flags['database'])
   const entries = Object.entries(typeof reported === 'object' && reported !== null ? reported : {})
   return {
     id: Number(id),
@@ -145,6 +147,7 @@ export function readTaken(body: Buffer): TakenBody {
     ...(isShared === true && { isShared }),
     ...(isDirect === true && { isDirect }),
     ...(allowsLongReads === true && { allowsLongReads }),
+    ...(typeof name === 'string' && typeof oid === 'string' && { database: { name, oid } }),
     reported: new Map(
       entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
     ),

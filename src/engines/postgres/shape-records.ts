@@ -110,6 +110,11 @@ export class ShapeRecords {
     return this.#records.get(shapeOf(sql))?.unusedTiesLeft === 0
   }
 
+  /** Whether a recent block has used it. */
+  wasTieUsed(sql: string): boolean {
+    return (this.#records.get(shapeOf(sql))?.unusedTiesLeft ?? 0) > UNUSED_TIES.first
+  }
+
   handleTie(sql: string, wasUsed: boolean): void {
     const record = this.#of(sql)
     record.unusedTiesLeft = wasUsed ? UNUSED_TIES.afterUse : Math.max(0, record.unusedTiesLeft - 1)

@@ -46,6 +46,16 @@ export function valueAt(chunk: Buffer, at: number): string {
   return chunk.toString('latin1', start, start + chunk.readInt32BE(start - 4))
 }
 
+/** Reads the values of a row. They share its memory. */
+export function valuesAt(chunk: Buffer, at: number): Array<Buffer | null> {
+  let end = at + MESSAGE_HEAD_BYTES + 2
+  return Array.from({ length: chunk.readUInt16BE(end - 2) }, () => {
+    const length = chunk.readInt32BE(end)
+    end += 4 + Math.max(0, length)
+    return length < 0 ? null : chunk.subarray(end - length, end)
+  })
+}
+
 /** Reads the fields of an ErrorResponse or NoticeResponse, by their letter. */
 export function reportFieldsAt(bytes: Buffer, bodyStart: number): Record<string, string> {
   const fields: Record<string, string> = {}

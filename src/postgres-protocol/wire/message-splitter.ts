@@ -67,6 +67,11 @@ export class MessageSplitter {
     return this.#streamingBytes > 0
   }
 
+  /** Bytes of a streamed message that have yet to arrive. */
+  get missingBytes(): number {
+    return this.#streamingBytes
+  }
+
   get isBetweenMessages(): boolean {
     return this.#heldBytes + this.#streamingBytes === 0
   }

@@ -37,8 +37,13 @@ export class MessageWriter extends MessageBuffer {
     return this.end(start)
   }
 
-  /** Binds a portal, with all result columns as text. */
-  bind(name: string, values: readonly BoundValue[], portal = ''): this {
+  /** Binds a portal, with all result columns in one format. */
+  bind(
+    name: string,
+    values: readonly BoundValue[],
+    portal = '',
+    results: 'text' | 'binary' = 'text',
+  ): this {
     const start = this.begin('B')
     this.text(portal)
     this.#statement(name)
@@ -49,7 +54,8 @@ export class MessageWriter extends MessageBuffer {
         this.out.int16(typeof value === 'object' && value !== null ? 1 : 0)
     this.out.int16(values.length)
     for (const value of values) this.value(value)
-    this.out.int16(0)
+    this.out.int16(results === 'text' ? 0 : 1)
+    if (results === 'binary') this.out.int16(1)
     return this.end(start)
   }
 

@@ -97,13 +97,13 @@ export function whyAtPrimary({
 
 /**
  * Returns the portal that may have rows left after the messages: one that is `unread`, a `named`
- * one, or the `unnamed` one with a limit. Drivers set a limit of one row to drop the others.
+ * one, or the `unnamed` one with a limit. Drivers set a limit of `one-row` to drop the others.
  */
-export function portalLeftBy(messages: Buffer): 'unread' | 'named' | 'unnamed' | null {
+export function portalLeftBy(messages: Buffer): 'unread' | 'named' | 'unnamed' | 'one-row' | null {
   if (messages[0] === FrontendMessage.query && messageEnd(messages, 0) === messages.length)
     return null
   const unread = new Set<string>()
-  let [isNamed, isLimited] = [false, false]
+  let [isNamed, limit] = [false, 0]
   for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
     const type = messages[at]
     if (unread.size > 0 && endsBatch(type)) return 'unread'
@@ -113,8 +113,8 @@ export function portalLeftBy(messages: Buffer): 'unread' | 'named' | 'unnamed' |
     else if (!unread.delete(portal)) continue
     else if (!PLAIN_NAME.test(portal)) return 'unread'
     else if (portal !== '') isNamed = true
-    else isLimited = messages.readInt32BE(messageEnd(messages, at) - 4) > 1
+    else limit = messages.readInt32BE(messageEnd(messages, at) - 4)
   }
-  if (isNamed) return isLimited ? 'unread' : 'named'
-  return isLimited ? 'unnamed' : null
+  if (isNamed) return limit > 1 ? 'unread' : 'named'
+  return limit > 1 ? 'unnamed' : limit === 1 ? 'one-row' : null
 }

@@ -1,17 +1,15 @@
 /**
- * Two kinds of read leave something at their server that no other server can take over: the `now()`
+ * Two kinds of read leave something at their server that is hard to take along: the `now()`
  * that a view or a policy has seen, and rows beyond the limit of the unnamed portal. Most blocks
  * never use that again. Such a read runs at a replica only once its earlier blocks have shown this.
  */
 import { background } from '../../base/background.ts'
 import type { StatementKind } from '../../engines/postgres/statements/statement-kinds.ts'
-import { FrontendMessage } from '../../postgres-protocol/wire/message-types.ts'
-import { typesIn } from '../client-batches.ts'
 import type { Request } from '../request.ts'
 import type { StatementAccess } from '../statement-access.ts'
 import type { Transaction } from '../transaction.ts'
-import { portalLeftBy } from './block-rules.ts'
 import { endsBlock } from './movable-block.ts'
+import { mayLeaveRows, unnamedPortalUses } from './unnamed-portal.ts'
 
 type Statements = Pick<StatementAccess, 'find' | 'known' | 'records'>
 
@@ -45,15 +43,11 @@ export class BlockTies {
   }
 
   #followPortal({ messages, texts }: Request): void {
-    if (this.#limited !== undefined) {
-      const { execute, bind, query } = FrontendMessage
-      const next = typesIn(messages).find(
-        (type) => type === execute || type === bind || type === query,
-      )
-      if (next === undefined) return
-      this.#statements.records.handleTie(this.#limited, next === execute)
-    }
-    this.#limited = portalLeftBy(messages) === 'unnamed' ? texts.run?.at(-1) : undefined
+    const uses = unnamedPortalUses(messages)
+    if (uses.length === 0) return
+    if (this.#limited !== undefined)
+      this.#statements.records.handleTie(this.#limited, uses[0] !== 'replaces')
+    this.#limited = mayLeaveRows(uses.at(-1)) ? texts.run?.at(-1) : undefined
   }
 
   #followTime({ texts: { run } }: Request): void {

@@ -10,6 +10,7 @@ import { FAIL, type ReopenedBlock } from '../failures/client-block.ts'
 import type { Kinds } from '../statement-access.ts'
 import type { Question } from '../state/session-tracker.ts'
 import { codeSettingsQuery, codeSettingsStep } from './code-settings.ts'
+import { PortalRest } from './unnamed-portal.ts'
 
 const FAIL_UNLESS_READ_COMMITTED = `SELECT 1 / (pg_catalog.current_setting('transaction_isolation') = 'read committed')::pg_catalog.int4`
 const TIME_QUERY = `SELECT pg_catalog.to_char(pg_catalog.timezone('UTC', pg_catalog.now()), 'YYYY-MM-DD HH24:MI:SS.US"Z"')`
@@ -47,6 +48,8 @@ export class MovableBlock {
   /** The settings that stored code may have made in the last batch, until they have been read. */
   #unread: readonly string[] | null = null
   #snapshots: 'each' | 'next' | 'none' = 'each'
+  /** Whether the last fetch from the unnamed portal had a limit, so that rows may be left. */
+  hasPortalRows = false
 
   /** `next`: the next snapshot serves the rest of the block. `none`: it has taken that one. */
   get snapshots(): 'each' | 'next' | 'none' {
@@ -127,6 +130,7 @@ export class MovableBlock {
     // The error has undone all settings since the last savepoint.
     if (isFailed) this.#unread = null
     this.#isFailed = isFailed
+    this.hasPortalRows &&= !isFailed
   }
 
   /** Records a portal without rows left. A move leaves an empty cursor, which can be closed. */
@@ -157,7 +161,7 @@ export class MovableBlock {
       else if (this.#settings !== null) this.#settings = []
       this.#snapshots = isChained && this.#snapshots !== 'each' ? 'next' : 'each'
       this.#hasRead = false
-      this.#hasCursor = false
+      this.#hasCursor = this.hasPortalRows = false
       this.time = null
     } else if (effect === 'setting') {
       this.#hasSet ||= step === null
@@ -177,8 +181,11 @@ export class MovableBlock {
     if (this.#bytes > RECORDED_BYTES_MAX) this.#settings = null
   }
 
-  /** `refusal` is the client's error if the block turns out to have one snapshot for all reads. */
-  reopen(refusal: ReportFields, next: Kinds): ReopenedBlock {
+  /**
+   * `refusal` is the client's error if the block turns out to have one snapshot for all reads.
+   * `rest` has the rows of the unnamed portal, if the replica could be asked for them.
+   */
+  reopen(refusal: ReportFields, next: Kinds, rest = new PortalRest()): ReopenedBlock {
     const statements = [...(this.#settings ?? [])]
     if (this.#hasRead && !endsBlock(next?.[0])) statements.push(FAIL_UNLESS_READ_COMMITTED)
     if (this.#isFailed) statements.push(FAIL)
@@ -190,12 +197,14 @@ export class MovableBlock {
         steps[steps.length - 1] = `${last}\n;${statement}`
       else steps.push(statement)
     }
+    // A query would remove the portal again, so it comes last.
+    if (this.hasPortalRows) steps.push(rest.toBatch())
     return { steps, hasSettings: this.#hasSet, refusal }
   }
 
   clear(): void {
     this.#bytes = this.reads = this.readMs = 0
-    this.hasReadNow = false
+    this.hasReadNow = this.hasPortalRows = false
     this.#unread = this.time = null
     this.#settings = []
     this.#hasRead = false

@@ -53,7 +53,7 @@ export function recover(exchange: Exchange, incident: Incident): Recovery {
       recovery = lose(exchange, at)
       break
     case 'end':
-      // No error can follow a part of a message.
+      // No error can follow a part of a message, which `detach` forgets.
       recovery = { end: translator.isWithinMessage ? null : at.end }
       exchange.detach()
       backend.handleFailed(true)

@@ -116,6 +116,9 @@ export function lastvalStatement(value: string): string {
   return `DO $$BEGIN PERFORM pg_catalog.lastval(); EXCEPTION WHEN OTHERS THEN BEGIN ${create}; EXCEPTION WHEN OTHERS THEN NULL; END; END$$`
 }
 
+/** Undoes `lastvalStatement`. A read-only transaction refuses that, and `setval()` as well. */
+export const DROP_LASTVAL = `DO $$BEGIN DROP SEQUENCE ${LASTVAL_SEQUENCE}; EXCEPTION WHEN OTHERS THEN NULL; END$$`
+
 const BARE_LASTVAL = /^\s*select\s+(?:pg_catalog\.)?lastval\s*\(\s*\)\s*(?:;\s*)?$/i
 
 /**

@@ -10,7 +10,7 @@ import {
   type LinkState,
   serverVersionOf,
 } from '../../engines/postgres/links/server-link.ts'
-import { Effect } from '../../engines/postgres/statements/code-map.ts'
+import { Effect, SETVAL } from '../../engines/postgres/statements/code-map.ts'
 import {
   CODE_QUERY,
   type StoredCode,
@@ -23,6 +23,7 @@ import { MESH_NAMES } from './mesh-changes.ts'
 import { QuestionObstacles } from './question-obstacles.ts'
 import {
   BARE_LASTVAL_QUERY,
+  DROP_LASTVAL,
   lastvalAnswer,
   lastvalQuery,
   lastvalStatement,
@@ -261,6 +262,28 @@ export class SessionTracker {
     return lastvalStatement(this.#lastValue)
   }
 
+  /** Whether the text reads or may change a `lastval()` of an earlier connection. */
+  touchesLastval(marks: TextMarks): boolean {
+    return this.#lastValue !== null && (this.needsLastval(marks) || this.#setsSequence(marks))
+  }
+
+  #setsSequence({ names }: TextMarks): boolean {
+    const effects = this.#code.map?.effectsOf(names) ?? 0
+    return (effects & Effect.setsSequence) !== 0 || names.includes(SETVAL)
+  }
+
+  /**
+   * Forgets a `lastval()` of an earlier connection that the text may change: only that connection
+   * knew its sequence. Returns a statement that removes it from this one, or null.
+   */
+  dropLastval(marks: TextMarks): string | null {
+    if (this.#lastValue === null || !this.#setsSequence(marks)) return null
+    const wasBrought = this.#hasLastValue
+    this.#lastValue = null
+    this.#hasLastValue = false
+    return wasBrought ? DROP_LASTVAL : null
+  }
+
   handleTag(tag: string, isOutsideBlock: boolean): void {
     if (tag === 'COMMIT') this.handleCommit()
     if (tag === 'DEALLOCATE') {
@@ -425,9 +448,10 @@ export class SessionTracker {
     )
   }
 
-  /** Without a value the connection has used no sequence, and the earlier one stays. */
+  /** Without a value the connection has drawn from no sequence, and the earlier one stays. */
   #handleLastValue(value: string | null): void {
     if (value !== null) this.#lastValue = value === UNREADABLE_VALUE ? null : value
+    else if (this.#has(Effect.setsSequence)) this.#lastValue = null
   }
 
   #askState(link: LinkState): Question {
@@ -444,6 +468,7 @@ export class SessionTracker {
         }
         this.#mustAsk = false
         const state = readState(value)
+        this.#handleLastValue(state.lastValue)
         if (this.#isBasedOn(state.version, map)) this.#settleStatements()
         else this.#mayHaveState = true
         this.#handleState(state, link)
@@ -467,7 +492,6 @@ export class SessionTracker {
 
   #handleState(state: SessionState, link: LinkState): void {
     this.channels = state.channels
-    this.#handleLastValue(state.lastValue)
     this.#statements.reconcile(state.prepared)
     this.#handleSettings(state, link)
     this.#pin = state.pin ?? (this.#hasHiddenSetting || this.#hasLastingState ? UNREPORTED : null)

@@ -23,6 +23,8 @@ export interface OwnBatch {
   /** The statement that the batch has described. */
   readonly shape: StatementShape
   readonly finish: (batch: OwnBatch) => void
+  /** Takes each DataRow message, in place of `value`. */
+  readonly handleRow: ((row: Buffer) => void) | undefined
 }
 
 const EARLY_COPIES_MAX = 10_000
@@ -131,7 +133,11 @@ export class Batches {
   }
 
   /** Inserts a whole batch of the relay's own before the client's current one. */
-  addOwn(isAwaited: OwnBatch['isAwaited'], finish: OwnBatch['finish']): void {
+  addOwn(
+    isAwaited: OwnBatch['isAwaited'],
+    finish: OwnBatch['finish'],
+    handleRow?: OwnBatch['handleRow'],
+  ): void {
     const batch = this.#sent++
     this.#ownAdded++
     const shape = { parameters: null, columns: null }
@@ -143,6 +149,7 @@ export class Batches {
       error: null,
       shape,
       finish,
+      handleRow,
     })
     this.#findHidden()
   }

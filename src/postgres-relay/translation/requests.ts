@@ -204,7 +204,7 @@ export class Requests {
     if (firstBatch(rest).length < rest.length) return false
     // The value of `lastval()` can only be brought along before the batch.
     const { named } = textsIn(rest, (name) => statements.find(name)?.sql)
-    return named?.some((sql) => this.#session.tracker.needsLastval(marksOf(sql))) === false
+    return named?.some((sql) => this.#session.tracker.touchesLastval(marksOf(sql))) === false
   }
 
   /** Syncs the statements that the SQL of a Query or Parse message names. */
@@ -269,9 +269,10 @@ export class Requests {
 
   #bringLastval(marks: TextMarks): void {
     const { tracker } = this.#session
-    if (this.isLate) return
-    if (this.#batchStart >= 0 && tracker.needsLastval(marks) && !this.#deps.link().isShared)
-      this.#runFirst(tracker.takeLastval(this.#deps.link()))
+    if (this.isLate || !tracker.touchesLastval(marks)) return
+    const removal = tracker.dropLastval(marks)
+    if (this.#batchStart < 0 || this.#deps.link().isShared) return
+    this.#runFirst(removal ?? tracker.takeLastval(this.#deps.link()))
   }
 
   /** Runs a statement before the client's batch. A simple query would remove its unnamed one. */

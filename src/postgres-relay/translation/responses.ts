@@ -7,6 +7,7 @@ import {
   MessageSplitter,
 } from '../../postgres-protocol/wire/message-splitter.ts'
 import { BackendMessage } from '../../postgres-protocol/wire/message-types.ts'
+import { describesCarried } from '../blocks/unnamed-portal.ts'
 import { QUERY_CANCELLED } from '../failures/cancelled-batch.ts'
 import { readReport } from '../failures/report.ts'
 import type { ServerErrors } from '../failures/server-errors.ts'
@@ -54,6 +55,8 @@ export class Responses {
   readonly #deps: ResponsesDeps
   readonly splitter = new MessageSplitter({ isMemoryReused: true })
   #transaction = IDLE
+  /** The replica's description of the rows that a move has carried (../blocks/unnamed-portal.ts). */
+  carriedColumns: Buffer | null = null
 
   constructor(session: SessionRecords, deps: ResponsesDeps) {
     this.#session = session
@@ -97,7 +100,9 @@ export class Responses {
       if (!isRow && !this.#passes(type, chunk, at)) {
         parts ??= []
         parts.push(chunk.subarray(from, at))
-        const replacement = this.#deps.errors.takeReplacement()
+        const replacement = this.#isCarried(type, chunk, at)
+          ? this.carriedColumns
+          : this.#deps.errors.takeReplacement()
         if (replacement !== null) parts.push(replacement)
         from = end
       }
@@ -113,7 +118,8 @@ export class Responses {
 
   /** Whether an incomplete message passes in pieces. Answers to the relay itself never do. */
   #mayStream(type: number, bytes: number): boolean {
-    if (this.#session.checks.isDescribing && isDescription(type)) return false
+    const readsDescriptions = this.#session.checks.isDescribing || this.carriedColumns !== null
+    if (readsDescriptions && isDescription(type)) return false
     return (
       this.#session.batches.hidden === null && (bytes > INSPECTED_BYTES_MAX || !INSPECTED.has(type))
     )
@@ -155,9 +161,12 @@ export class Responses {
     }
     if (type === BackendMessage.error) return this.#handleError(chunk, at)
     if (type === BackendMessage.notice && this.#deps.errors.announcesEnd(chunk, at)) return false
-    if (isDescription(type)) return this.#session.checks.handleDescription(chunk, at)
+    if (isDescription(type))
+      return this.#session.checks.handleDescription(chunk, at) && !this.#isCarried(type, chunk, at)
     if (hidden !== null) {
-      if (type === BackendMessage.dataRow) hidden.value = valueAt(chunk, at)
+      if (type !== BackendMessage.dataRow) return false
+      if (hidden.handleRow === undefined) hidden.value = valueAt(chunk, at)
+      else hidden.handleRow(chunk.subarray(at, messageEnd(chunk, at)))
       return false
     }
     const isOwn = this.#session.restores.hides(type)
@@ -180,6 +189,11 @@ export class Responses {
     this.#session.checks.handleEnd()
     this.#session.batches.handleCompleted()
     return true
+  }
+
+  #isCarried(type: number, chunk: Buffer, at: number): boolean {
+    if (this.carriedColumns === null || this.#session.batches.hidden !== null) return false
+    return type === BackendMessage.rowDescription && describesCarried(chunk, at)
   }
 
   #handleTag(chunk: Buffer, at: number): void {

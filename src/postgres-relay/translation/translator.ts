@@ -10,10 +10,11 @@ import { assert } from '../../base/core/assert.ts'
 import { background } from '../../base/background.ts'
 import { isStandby, type LinkState } from '../../engines/postgres/links/server-link.ts'
 import { StoredCode } from '../../engines/postgres/statements/stored-code.ts'
-import { FrontendMessage } from '../../postgres-protocol/wire/message-types.ts'
+import { BackendMessage, FrontendMessage } from '../../postgres-protocol/wire/message-types.ts'
 import { MessageWriter } from '../../postgres-protocol/wire/message-writer.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
 import { Batches, type LostBatches, type OwnBatch } from './batches.ts'
+import { FETCH_REST, type PortalRest } from '../blocks/unnamed-portal.ts'
 import { batchesUntilBind } from '../client-batches.ts'
 import type { ReopenedBlock } from '../failures/client-block.ts'
 import { lostWith } from '../failures/lost-work.ts'
@@ -145,6 +146,11 @@ export class Translator {
   /** Whether the client has only a part of a message, so that no other can follow. */
   get isWithinMessage(): boolean {
     return this.#responses.splitter.isStreaming
+  }
+
+  /** The bytes of that message which have yet to come. */
+  get missingBytes(): number {
+    return this.#responses.splitter.missingBytes
   }
 
   /** Whether the server refuses all statements up to the end of the transaction block. */
@@ -315,6 +321,16 @@ export class Translator {
     return this.#requests.own(runOwn(new MessageWriter(), sql).sync().take())
   }
 
+  /** Returns the batch that reads the rest of the unnamed portal. The server must be quiet. */
+  askPortalRest(rest: PortalRest): Buffer {
+    const finish: OwnBatch['finish'] = ({ error, shape: { columns } }) => {
+      const isWhole = error === null && columns?.[0] === BackendMessage.rowDescription
+      this.#responses.carriedColumns = rest.description = isWhole ? columns : null
+    }
+    this.#batches.addOwn(true, finish, (row) => rest.add(row))
+    return FETCH_REST
+  }
+
   /** Returns the next batch of the relay's own when the server is quiet, or null. */
   next(): Buffer | null {
     const link = this.#link as LinkState
@@ -461,7 +477,7 @@ export class Translator {
 
   /** Whether a statement needs nothing of the translator but its record. */
   passesUnchanged(marks: TextMarks): boolean {
-    return marks.isPlain && !this.#tracker.mayPin(marks) && !this.#tracker.needsLastval(marks)
+    return marks.isPlain && !this.#tracker.mayPin(marks) && !this.#tracker.touchesLastval(marks)
   }
 
   /** Returns a statement that the server is known to have as the client has prepared it. */

@@ -35,6 +35,8 @@ const NO_BYTES = Buffer.alloc(0)
 const TLS_HANDSHAKE = 0x16
 /** Time for a client to read its last message and to close the connection. */
 const CLOSE_MS = 5_000
+/** Time for the rest of a message that must come before the last one. */
+const FAREWELL_MS = 1_000
 /** Time for the last statements of a client that sends no more. It may be gone altogether. */
 const HALF_CLOSED_MS = 5_000
 /** A half-closed client gets a harmless message this often. The write fails if it has gone. */
@@ -80,6 +82,12 @@ export interface ConnectionDeps {
   handleClosed(connection: ClientConnection): void
 }
 
+/** The last error, while the client still lacks so many bytes of an earlier message. */
+interface Farewell {
+  readonly error: Buffer
+  missingBytes: number
+}
+
 export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder {
   readonly #deps: ConnectionDeps
   readonly #messages = new ClientMessages(LOGIN_MESSAGE_BYTES_MAX)
@@ -115,6 +123,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
    * libpq drops the error if the connection closes while it sends.
    */
   #unreadBytes = 0
+  #farewell: Farewell | null = null
 
   constructor(socket: Socket, deps: ConnectionDeps) {
     this.#deps = deps
@@ -147,13 +156,23 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   }
 
   write(messages: Buffer): boolean {
+    if (this.#farewell !== null) return this.#finishMessage(messages, this.#farewell)
     // A write after the end would destroy the socket, and the last message with it.
     return this.#isEnding || writeTo(this.#socket, this.#afterAcceptance(messages))
+  }
+
+  #finishMessage(bytes: Buffer, farewell: Farewell): boolean {
+    const rest = bytes.subarray(0, farewell.missingBytes)
+    farewell.missingBytes -= rest.length
+    if (farewell.missingBytes > 0) return writeTo(this.#socket, rest)
+    this.end(Buffer.concat([rest, farewell.error]))
+    return true
   }
 
   end(messages: Buffer = NO_BYTES): void {
     if (this.#isEnding) return
     this.#isEnding = true
+    this.#farewell = null
     if (this.#unreadBytes > 0) this.#socket.write(messages)
     else this.#socket.end(this.#afterAcceptance(messages))
     this.#socket.resume()
@@ -205,6 +224,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
       if (this.#unreadBytes <= 0) this.#socket.end()
       return
     }
+    if (this.#farewell !== null) return
     try {
       if (this.#session === null) this.#logIn(chunk)
       else {
@@ -246,7 +266,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     let waitedMs = 0
     const probe = (): void => {
       if ((waitedMs += PROBE_MS) >= HALF_CLOSED_MS) this.end()
-      else if (this.#hasGreeted && this.#session?.isWithinMessage === false) this.write(PROBE)
+      else if (this.#hasGreeted && this.#session?.missingBytes === 0) this.write(PROBE)
     }
     this.#halfClosed ??= setInterval(guarded(probe), PROBE_MS).unref()
     if (this.#machine !== null) this.end()
@@ -487,10 +507,18 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   }
 
   #refuse(reason: CloseReason, fields: ReportFields): void {
-    if (this.#isEnding) return
+    if (this.#isEnding || this.#farewell !== null) return
     if (fields['C'] === CANNOT_CONNECT_NOW) this.#acceptance = null
     this.#deps.handleEnd(reason, fields['M'] ?? '')
-    this.end(new ServerMessages().error({ ...FATAL, ...fields, ...FATAL }).take())
+    const error = new ServerMessages().error({ ...FATAL, ...fields, ...FATAL }).take()
+    const missingBytes = this.#session?.missingBytes ?? 0
+    if (missingBytes === 0) return this.end(error)
+    // The client would read the error as the rest of a row.
+    this.#farewell = { error, missingBytes }
+    setTimeout(
+      guarded(() => this.end()),
+      FAREWELL_MS,
+    ).unref()
   }
 }
 

@@ -323,6 +323,25 @@ describe.skipIf(postgresBin === null)('a connection that passes to another clien
     expect(values.map(String)).toEqual(ids)
   })
 
+  it.each([
+    ['a call', "SELECT setval('notes_id_seq', 1000)"],
+    ['a function', 'SELECT restart_notes()'],
+  ])('shows no old lastval() after setval() in %s', async (_, call) => {
+    await server.sql(`CREATE OR REPLACE FUNCTION restart_notes() RETURNS bigint LANGUAGE sql
+      AS $$SELECT setval('notes_id_seq', 1000)$$`)
+    const [one, two] = [await open(), await open()]
+    const lastval = () => one('SELECT lastval() + 0').catch(({ code }: pg.DatabaseError) => code)
+    for (const steps of [[call], ['SELECT lastval() + 0', call], [call, null]]) {
+      await one('INSERT INTO notes DEFAULT VALUES')
+      await two('SELECT 1')
+      for (const sql of steps) await (sql === null ? two('SELECT 1') : one(sql))
+      expect(await lastval()).toBe('55000')
+    }
+    await one(`INSERT INTO notes DEFAULT VALUES; ${call}`)
+    await two('SELECT 1')
+    expect(await lastval()).toBe('1000')
+  })
+
   it('keeps lastval() after the table of a trigger is renamed', async () => {
     await server.sql(touch('INSERT INTO notes DEFAULT VALUES'))
     const [one, two] = [await open(), await open()]

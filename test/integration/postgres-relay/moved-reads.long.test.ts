@@ -45,8 +45,10 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
     await callControlOnce({ dataDir }, drill)
   }
 
+  const portOf = (name: string) => nodes.get(name)!.port
+
   async function connectTo(name: string) {
-    const login = { host: '127.0.0.1', port: nodes.get(name)!.port, database: 'shop', user: 'mesh' }
+    const login = { host: '127.0.0.1', port: portOf(name), database: 'shop', user: 'mesh' }
     const client = new pg.Client({ ...login, types: { getTypeParser: () => String } })
     const warnings: unknown[] = []
     client.on('notice', ({ message }) => warnings.push(message))
@@ -180,6 +182,70 @@ describe.skipIf(postgresBin === null)('moved reads', () => {
       expect(await ask('ROLLBACK; SELECT (now() = statement_timestamp())::int AS v')).toBe(1)
       expect((await times()).at(-1)).not.toEqual(before.at(-1))
       expect(warnings).toEqual([])
+    })
+
+    describe('with rows left in the unnamed portal', () => {
+      const WRITE = [
+        wire.parse('UPDATE notes SET n = n + 1', 'write'),
+        wire.bind({ portal: 'write', statement: 'write' }),
+        wire.execute('write'),
+        wire.sync(),
+      ]
+      const fetch = (rows = 0) => [wire.describePortal(), wire.execute('', rows), wire.sync()]
+
+      async function openPortal(sql: string, resultFormats: number[] = [], at = portOf(way)) {
+        const session = await WireSession.open(at, at === primary.port ? 'postgres' : 'shop')
+        onTestFinished(() => session.close())
+        await until('a block at the replica', async () => {
+          const [port] = await session.require(`BEGIN; ${PORT}`)
+          if (at === primary.port || port === String(replica.port)) return true
+          await session.require('ROLLBACK')
+          return false
+        })
+        await session.send(wire.parse(sql), wire.bind({ resultFormats }), ...fetch(1))
+        return session
+      }
+
+      it.each([[0], [1]])('keep them after a write, in the format %i', async (format) => {
+        const sql = `SELECT g AS "${way} ${format}", NULLIF(g, 3)::text, ROW(g, '"\\'), '' AS é,
+          (SELECT max(n) FROM notes) FROM generate_series(1, 5) AS g`
+        async function play(at: number) {
+          const session = await openPortal(sql, [format], at)
+          await session.send(...WRITE)
+          const answers = [await session.send(...fetch(2)), await session.send(...fetch())]
+          return [...answers, await session.ask('ROLLBACK')]
+        }
+        expect(await play(portOf(way))).toEqual(await play(primary.port))
+      })
+
+      it('keep the snapshot of those rows', async () => {
+        const session = await openPortal(`${PORT}, n AS ${way} FROM notes, generate_series(1, 2)`)
+        const before = await primary.sql('SELECT n FROM notes')
+        await primary.sql('UPDATE notes SET n = n + 1')
+        await session.send(...WRITE)
+        const { values } = await session.send(...fetch())
+        expect(values.map(String)).toEqual([String(replica.port), before])
+      })
+
+      it('fail a fetch if they are too many, and then begin at the primary', async () => {
+        const sql = `${PORT} FROM generate_series(1, 20000) AS ${way}`
+        const first = await openPortal(sql)
+        expect((await first.send(...WRITE)).error).toBeUndefined()
+        expect((await first.send(...fetch())).error).toMatch(/^40001 .* more rows/)
+        await first.require('ROLLBACK')
+        const second = await openPortal(sql)
+        await second.send(...WRITE)
+        expect((await second.send(...fetch())).values).toHaveLength(19_999)
+      })
+
+      it('leave them alone if the client prepares a write, and then runs it', async () => {
+        const session = await openPortal(`SELECT pg_sleep(600 * generate_series(0, 1)) AS ${way}`)
+        await session.send(wire.parse(`UPDATE notes SET n = n RETURNING 1`, 'write'), wire.sync())
+        const open = "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction'"
+        expect(await replica.sql(open)).toBe('1')
+        const answer = await session.send(wire.bind({ statement: 'write' }), ...fetch())
+        expect(answer.values.map(String)).toEqual(['1'])
+      })
     })
 
     it('can be cancelled by pg_backend_pid(), also while others share the pool', async () => {

@@ -14,10 +14,8 @@ export interface PreparedStatement {
   /** Empty until the statement is prepared under a name at the server. */
   name: string
   description: ResultDescription | null
-  /** The server's last messages about its parameters and columns, and when they came. */
+  /** The server's last message about its parameters. */
   parameters: string
-  columns: string
-  describedMs: number
   /** The statement was used since the last eviction scan. */
   wasUsed: boolean
 }
@@ -38,14 +36,7 @@ export class PreparedStatements {
     }
     if (hasMomentString(sql)) return null
     if (this.#known.size >= STATEMENTS_MAX) this.#makeRoom()
-    const added = {
-      name: '',
-      description: null,
-      parameters: '',
-      columns: '',
-      describedMs: 0,
-      wasUsed: false,
-    }
+    const added = { name: '', description: null, parameters: '', wasUsed: false }
     this.#known.set(key, added)
     return added
   }
@@ -61,18 +52,6 @@ export class PreparedStatements {
   /** Returns the names of evicted statements, which must be closed at the server. */
   takeForgotten(): readonly string[] {
     return this.#forgotten.length === 0 ? this.#forgotten : this.#forgotten.splice(0)
-  }
-
-  /** Takes a new description of the text. A named statement with another one is outdated. */
-  handleDescribed(
-    statement: PreparedStatement,
-    part: 'parameters' | 'columns',
-    body: Buffer,
-  ): void {
-    const described = body.toString('latin1')
-    if (statement.name !== '' && statement[part] !== described) this.forget(statement)
-    statement[part] = described
-    statement.describedMs = performance.now()
   }
 
   /** Forgets a statement that is outdated, or that the server may have lost. */

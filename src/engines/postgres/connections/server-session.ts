@@ -48,8 +48,6 @@ const RESETS = ['SET SESSION AUTHORIZATION DEFAULT', 'RESET ALL', 'CLOSE ALL', '
 const CLEAN_UP = `SELECT WHERE CASE WHEN pg_catalog.num_nulls(pg_catalog.pg_advisory_unlock_all(), pg_catalog.setseed($1)) >= 0
   THEN EXISTS (SELECT FROM pg_catalog.pg_prepared_statement() WHERE from_sql) END`
 const CLEAN_UP_NAME = 'reedbase_clean_up'
-/** After this time a read is parsed anew once, since a migration may have changed its types. */
-const INFERRED_TYPES_MS = 1_000
 /** All sessions share one writer, because writing is synchronous. */
 const writer = new MessageWriter()
 const BEGIN = writer.command('BEGIN READ ONLY').take()
@@ -77,6 +75,8 @@ interface Read extends Exchange {
   readonly prepared: PreparedStatement | null
   /** An earlier run has prepared it, and the server may not know it any more. */
   wasPrepared: boolean
+  /** Its parameters would get other types now, so its answer is dropped. */
+  hasOldTypes: boolean
   /** The server has taken the parameters of the command that runs, or that has failed. */
   isBound: boolean
   /** Commands that have yet to complete before the reset begins. */
@@ -150,6 +150,7 @@ export class ServerSession implements MessageHandler {
       receiver,
       prepared: this.#isOwn ? this.#prepared.get(statement.sql, statement.types) : null,
       wasPrepared: false,
+      hasOldTypes: false,
       isBound: false,
       commands: 0,
       error: null,
@@ -210,10 +211,8 @@ export class ServerSession implements MessageHandler {
     const { prepared, statement, receiver } = run
     const { sql, values, types } = statement
     if (prepared !== null && prepared.name !== '' && prepared.description !== null) {
-      if (types.includes(0) && performance.now() - prepared.describedMs > INFERRED_TYPES_MS) {
-        writer.parse('', sql, types).describeStatement('').bind('', values).execute()
-        return
-      }
+      // The server keeps the types that it has inferred, even if a migration changes the columns.
+      if (types.includes(0)) writer.parse('', sql, types).describeStatement('')
       run.wasPrepared = true
       receiver.description = prepared.description
     } else {
@@ -235,8 +234,9 @@ export class ServerSession implements MessageHandler {
 
   handleRows(messages: Buffer, rows: number): void {
     const run = this.#run
-    if (run !== null && 'statement' in run && run.commands === 0) this.isDirty = this.#isOwn
-    else run?.receiver.handleRows?.(messages, rows)
+    const read = run !== null && 'statement' in run ? run : null
+    if (read?.commands === 0) this.isDirty = this.#isOwn
+    else if (read?.hasOldTypes !== true) run?.receiver.handleRows?.(messages, rows)
   }
 
   handleMessage(type: string, body: Buffer): void {
@@ -260,10 +260,7 @@ export class ServerSession implements MessageHandler {
 
   #handleRead(run: Read, type: string, body: Buffer): void {
     if (run.error === null && (type === '2' || type === 'C')) run.isBound = type === '2'
-    if ((type === 't' || type === 'T') && run.prepared !== null)
-      this.#prepared.handleDescribed(run.prepared, type === 't' ? 'parameters' : 'columns', body)
-    if (type === 'T') this.#describe(run, { columns: readColumns(body) })
-    else if (type === 'n') this.#describe(run, NO_COLUMNS)
+    if (type === 't' || type === 'T' || type === 'n') this.#handleDescription(run, type, body)
     else if (type === 'C' || type === 'I') run.commands = Math.max(0, run.commands - 1)
     else if (type === 'E' && run.commands === 0) this.isDirty = true
     else if (type === 'E') run.error ??= readError(body)
@@ -272,9 +269,17 @@ export class ServerSession implements MessageHandler {
     else if (type === 'Z') this.#handleReady(run, String.fromCharCode(body[0] as number))
   }
 
-  #describe(run: Read, description: ResultDescription): void {
-    if (run.prepared !== null) run.prepared.description = description
-    run.receiver.description = description
+  /** The server itself refuses a prepared statement whose columns have changed. */
+  #handleDescription(run: Read, type: string, body: Buffer): void {
+    const { prepared, wasPrepared, receiver } = run
+    if (type === 't' && prepared !== null) {
+      const parameters = body.toString('latin1')
+      run.hasOldTypes = wasPrepared && parameters !== prepared.parameters
+      prepared.parameters = parameters
+    } else if (type !== 't' && !wasPrepared) {
+      receiver.description = type === 'T' ? { columns: readColumns(body) } : NO_COLUMNS
+      if (prepared !== null) prepared.description = receiver.description
+    }
   }
 
   #handleReady(run: Read, transaction: string): void {
@@ -284,16 +289,16 @@ export class ServerSession implements MessageHandler {
     }
     // A commit that fails skips the reset.
     this.isDirty ||= run.commands > 0
-    const { error, prepared, wasPrepared, statement } = run
+    const { error, prepared, wasPrepared, hasOldTypes, statement } = run
     if (statement.isKept !== true) {
       this.#hasCleanUp = this.#isOwn && !this.isDirty
       if (error === null) this.owesReset = false
     }
-    if (error !== null && prepared !== null && prepared.name !== '') {
+    if ((error !== null || hasOldTypes) && prepared !== null && prepared.name !== '') {
       // The server may or may not still have the statement.
       this.#prepared.forget(prepared)
-      if (wasPrepared && isOutdated(error, run.isBound)) {
-        Object.assign(run, { wasPrepared: false, error: null })
+      if (error === null || (wasPrepared && isOutdated(error, run.isBound))) {
+        Object.assign(run, { wasPrepared: false, hasOldTypes: false, error: null })
         this.#sendRead(run)
         return
       }

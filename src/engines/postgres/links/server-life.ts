@@ -1,6 +1,7 @@
 /** Answers from the watch what has become of a server whose sessions are in doubt. */
 import { codeOf } from '../error-fields.ts'
 import type { ServerWatch } from '../server-watch.ts'
+import type { DatabaseIdentity } from './server-link.ts'
 
 /** The SQLSTATE of a server that shuts down or starts. */
 const CANNOT_CONNECT_NOW = '57P03'
@@ -22,6 +23,12 @@ export class ServerLife {
 
   get allowsLongReads(): boolean {
     return this.#watch().state.allowsLongReads === true
+  }
+
+  /** Returns null unless the server reports its system identifier. */
+  identify({ name, oid }: DatabaseIdentity): DatabaseIdentity | null {
+    const system = this.#watch().state.history?.split('/')[0]
+    return system === undefined ? null : { name: `${system}/${name}`, oid }
   }
 
   /** Identifies the server's current run; undefined if it does not report its start. */

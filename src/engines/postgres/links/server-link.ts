@@ -18,6 +18,13 @@ export interface PreparedStatement extends StatementShape {
   readonly message: Buffer
 }
 
+/** Tells a database from an earlier one of its name. */
+export interface DatabaseIdentity {
+  /** The system identifier that a primary shares with its replicas, a slash, and the name. */
+  readonly name: string
+  readonly oid: string
+}
+
 /** Traces of earlier sessions on a connection. */
 export interface LinkState {
   /** Statements by name; null if the server's version of the statement is unknown. */
@@ -38,6 +45,8 @@ export interface LinkState {
   readonly isShared: boolean
   /** It is known that no pooler of any kind stands before the server. */
   readonly isDirect: boolean
+  /** Null if the server or the peer does not report it. */
+  readonly database: DatabaseIdentity | null
   readonly code: CodeReading
   /**
    * The server is a replica with `hot_standby_feedback = on` or `max_standby_streaming_delay = -1`,
@@ -54,7 +63,10 @@ export function freshState(
     isShared = false,
     isDirect = false,
     allowsLongReads = false,
-  }: Partial<Pick<LinkState, 'processId' | 'isShared' | 'isDirect' | 'allowsLongReads'>> = {},
+    database = null,
+  }: Partial<
+    Pick<LinkState, 'processId' | 'isShared' | 'isDirect' | 'allowsLongReads' | 'database'>
+  > = {},
   code = new CodeReading(),
 ): LinkState {
   return {
@@ -67,6 +79,7 @@ export function freshState(
     processId,
     isShared,
     isDirect,
+    database,
     code,
     allowsLongReads,
   }

@@ -130,10 +130,16 @@ export class ServerLinks {
   }
 
   #prepare(on: PooledConnection): PooledConnection {
-    const { isStandby } = this.#deps.server
+    const { server } = this.#deps
+    const { isStandby } = server
     on.linkState ??= freshState(
       on.reported,
-      { processId: on.backendPid, isShared: on.client.isShared, isDirect: on.isDirect },
+      {
+        processId: on.backendPid,
+        isShared: on.client.isShared,
+        isDirect: on.isDirect,
+        database: server.identify(on.database),
+      },
       this.#code,
     )
     // PostgreSQL 13 does not report this, and an idle connection has not reported a promotion yet.

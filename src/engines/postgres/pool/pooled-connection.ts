@@ -19,8 +19,10 @@ const ANSWER_TIMEOUT_MS = 5_000
 /** A statement without a client is cancelled this often, and its connection cut at last. */
 const CANCEL_MS = 1_000
 const ABANDONED_MS = 600_000
+/** A file's folder has the OID of the database, also where `pg_database` may not be read. */
 const FIRST_QUERY = `SELECT pg_catalog.pg_backend_pid(), ${HAS_FORMATS},
-  (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user)`
+  (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user), pg_catalog.current_database(),
+  pg_catalog.pg_relation_filepath('pg_catalog.pg_class')`
 
 interface OpenConnection extends RunClient {
   readonly client: MeshClient
@@ -31,6 +33,7 @@ interface OpenConnection extends RunClient {
   readonly startedUs: number | null
   /** Identifies the client's role that it is logged in as; null for the role of the URL. */
   readonly roleId: string | null
+  readonly database: { readonly name: string; readonly oid: string }
   /** Settings that the server has reported, as they are now. */
   readonly reported: Map<string, string>
   /** Whether the session prints values in the node's formats, by its login or by default. */
@@ -68,7 +71,8 @@ export async function logIn(
   try {
     await (role === undefined ? client.connectChecked() : client.connectAs(role))
     const query = asksStart ? `${FIRST_QUERY}, ${STARTED_US}` : FIRST_QUERY
-    const [[pid, showsFormats, roleId, startedUs] = []] = await ask<string[]>(client, query, signal)
+    const [first = []] = await ask<string[]>(client, query, signal)
+    const [pid, showsFormats, roleId, name = '', file, startedUs] = first
     // A pooler reports a process ID of its own.
     const isDirect = Number(pid) === client.processID
     client.isPooled = !isDirect
@@ -80,6 +84,7 @@ export async function logIn(
       isDirect,
       startedUs: asksStart ? Number(startedUs) : null,
       roleId: role === undefined ? null : `${roleId} ${role.user}`,
+      database: { name, oid: file?.split('/').at(-2) ?? '' },
       reported,
       showsFormats: showsFormats === 't',
     }

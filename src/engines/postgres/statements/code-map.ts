@@ -51,6 +51,8 @@ export const Effect = {
   readsLastval: 32768,
   /** Calls a function that only the primary answers rightly, such as `pg_current_snapshot`. */
   asksPrimary: 65536,
+  /** Calls `setval()`, which changes `lastval()` if that has come from the same sequence. */
+  setsSequence: 1 << 17,
   /** A function that shows a write, or has no body to look at. It must not be declared STABLE. */
   writes: 1 << 20,
 } as const
@@ -83,6 +85,8 @@ export type StoredObject = readonly [
 
 /** The code of an extra row for a function whose cursor, as after DECLARE, cannot move. */
 export const RETURNS_CURSOR = 'refcursor'
+
+export const SETVAL = 'setval('
 
 const SESSION_LOCK = /^pg_(?:try_)?advisory_lock(?:_shared)?\($/
 const TRANSACTION_LOCK = /^pg_(?:try_)?advisory_xact_lock(?:_shared)?\($/
@@ -313,6 +317,7 @@ function keyOf(kind: StoredObject[0], name: string): string {
 function builtInEffects(name: string): number {
   if (name === 'insert' || name === 'default') return Effect.usesSequence
   if (name === 'lastval(') return Effect.readsLastval
+  if (name === SETVAL) return Effect.setsSequence
   if (NOW.test(name)) return Effect.readsNow
   if (CLOCK.test(name)) return Effect.readsClock
   if (name.endsWith('(') && LASTING_FUNCTIONS.has(name.slice(0, -1))) return PINNING | Effect.lasts

@@ -84,8 +84,7 @@ describe.skipIf(postgresBin === null)('reads of a PostgreSQL server', () => {
     const read = () =>
       rowsOf(engine, 'SELECT true FROM times WHERE at = $1', ['2024-01-01 12:00+02'])
     for (let times = 0; times < 3; times++) expect(await read()).toEqual([])
-    await server.sql(`ALTER TABLE times ALTER at TYPE timestamptz USING at AT TIME ZONE 'UTC';
-      SELECT pg_sleep(1)`)
+    await server.sql(`ALTER TABLE times ALTER at TYPE timestamptz USING at AT TIME ZONE 'UTC'`)
     for (let times = 0; times < 3; times++) expect(await read()).toEqual([[true]])
   })
 

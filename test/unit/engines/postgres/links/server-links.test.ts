@@ -11,6 +11,7 @@ function open() {
   const on = {
     client: { connection: { stream: new PassThrough() } },
     session: { handOver: () => new PassThrough() },
+    database: { name: 'shop', oid: '1' },
     reported: new Map(),
     linkState: null,
   } as unknown as PooledConnection

@@ -1,0 +1,98 @@
+/**
+ * The unnamed portal of a block that moves may have rows left, which only its replica's snapshot
+ * can give. So they are read there, and bound again at the primary as the bytes that they are.
+ * Most requests replace that portal first, and need none of this.
+ */
+import { textAt, valuesAt } from '../../postgres-protocol/wire/message-fields.ts'
+import { MESSAGE_HEAD_BYTES, messageEnd } from '../../postgres-protocol/wire/message-splitter.ts'
+import { FrontendMessage } from '../../postgres-protocol/wire/message-types.ts'
+import { MessageWriter } from '../../postgres-protocol/wire/message-writer.ts'
+import { OWN_STATEMENT } from '../translation/restores.ts'
+
+const BODY = MESSAGE_HEAD_BYTES
+const OF_PORTAL = 0x50
+const ROWS_MAX = 10_000
+const BYTES_MAX = 4 << 20
+/** Names the columns at the primary, by which their description is told from any other. */
+const CARRIED_COLUMN = 'reedbase_carried'
+
+/** Fetches the rest of the portal, and one row more than can be carried. */
+export const FETCH_REST: Buffer = new MessageWriter()
+  .describePortal('')
+  .execute('', ROWS_MAX + 1)
+  .sync()
+  .take()
+
+const LOST = `DO 'BEGIN RAISE serialization_failure USING
+  MESSAGE = ''the transaction has left its replica, which had more rows of this portal'',
+  HINT = ''Run the transaction again. The statement now runs at the primary.''; END'`
+
+/** What a message does with the unnamed portal. A fetch that `empties` it has no limit. */
+export type PortalUse = 'replaces' | 'fetches' | 'fetches-one' | 'empties'
+
+export function unnamedPortalUses(messages: Buffer): PortalUse[] {
+  const { query, bind, close, execute } = FrontendMessage
+  const uses: PortalUse[] = []
+  for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
+    const [type, first] = [messages[at], messages[at + BODY]]
+    const isClosed = type === close && first === OF_PORTAL && messages[at + BODY + 1] === 0
+    if (type === query || (type === bind && first === 0) || isClosed) uses.push('replaces')
+    else if (type === execute && first === 0) {
+      const limit = messages.readInt32BE(messageEnd(messages, at) - 4)
+      uses.push(limit <= 0 ? 'empties' : limit === 1 ? 'fetches-one' : 'fetches')
+    }
+  }
+  return uses
+}
+
+export function mayLeaveRows(use: PortalUse | undefined): boolean {
+  return use === 'fetches' || use === 'fetches-one'
+}
+
+/** The rows that a replica had left. */
+export class PortalRest {
+  /** Null beyond the limits. */
+  #rows: Buffer[] | null = []
+  #bytes = 0
+  /** The replica's RowDescription; null until all rows have come. */
+  description: Buffer | null = null
+
+  /** Takes a DataRow message, whose memory may be used again. */
+  add(row: Buffer): void {
+    this.#bytes += row.length
+    if (this.#bytes > BYTES_MAX || this.#rows?.length === ROWS_MAX) this.#rows = null
+    this.#rows?.push(Buffer.from(row))
+  }
+
+  /** Returns the batch that binds the rows. If any is missing, a fetch fails with 40001. */
+  toBatch(): Buffer {
+    if (this.#rows === null || this.description === null) return bindUnnamed(LOST, [])
+    const rows = this.#rows.map((row) => valuesAt(row, 0))
+    const columns = Array.from({ length: this.description.readUInt16BE(BODY) }, (_, at) => at)
+    const sources = columns.map((at) => `pg_catalog.unnest($${at + 1}::pg_catalog.bytea[]), `)
+    const sql = `SELECT ${columns.map((at) => `c${at} AS ${CARRIED_COLUMN}`).join()}
+      FROM ROWS FROM (${sources.join('')}pg_catalog.generate_series(1, ${rows.length}))
+      AS rest (${columns.map((at) => `c${at}, `).join('')}place)`
+    const arrays = columns.map((at) => `{${rows.map((row) => elementOf(row[at])).join()}}`)
+    return bindUnnamed(sql, arrays)
+  }
+}
+
+/** Whether the RowDescription at `at` is that of carried rows. */
+export function describesCarried(chunk: Buffer, at: number): boolean {
+  return chunk.readUInt16BE(at + BODY) > 0 && textAt(chunk, at + BODY + 2) === CARRIED_COLUMN
+}
+
+function elementOf(value: Buffer | null | undefined): string {
+  return value === null || value === undefined ? 'NULL' : `"\\\\x${value.toString('hex')}"`
+}
+
+/** In the binary format, the server sends a `bytea` as it is. */
+function bindUnnamed(sql: string, values: readonly string[]): Buffer {
+  const writer = new MessageWriter().closeStatement(OWN_STATEMENT).parse(OWN_STATEMENT, sql, [])
+  return writer
+    .bind(OWN_STATEMENT, values, '', 'binary')
+    .closeStatement(OWN_STATEMENT)
+    .sync()
+    .take()
+}
