@@ -2,6 +2,7 @@
  * Simple queries that read the state a session has left on its connection, and that apply the same
  * settings to another connection.
  */
+import { SESSION_USER_OID } from '../../engines/postgres/connections/session-check.ts'
 import { CODE_VERSION } from '../../engines/postgres/statements/stored-code.ts'
 
 export interface SessionState {
@@ -52,7 +53,7 @@ export function lastvalQuery(withVersion: boolean): string {
 
 /** Whether the login's own user may change the listed setting. Rights to one exist since 15. */
 const maySet = (serverVersion: number): string =>
-  `(SELECT ${serverVersion >= 15 ? "pg_catalog.has_parameter_privilege(oid, listed.name, 'SET')" : 'rolsuper'} FROM pg_catalog.pg_roles, pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) WHERE oid = usesysid)`
+  `(SELECT ${serverVersion >= 15 ? "pg_catalog.has_parameter_privilege(usesysid, listed.name, 'SET')" : '(SELECT rolsuper FROM pg_catalog.pg_roles WHERE oid = usesysid)'} FROM pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()))`
 
 /** State that pins a session to its connection. The first match is reported. */
 const pinsAt = (serverVersion: number): Readonly<Record<string, string>> => ({
@@ -84,7 +85,7 @@ export function stateQuery(
 'settings', (SELECT pg_catalog.json_object_agg(name, setting) FROM (
 SELECT name, setting FROM listed WHERE source = 'session' AND name NOT IN ('transaction_isolation', 'transaction_read_only', 'transaction_deferrable')
 UNION ALL SELECT name, pg_catalog.current_setting(name, true) FROM pg_catalog.unnest(${textArray(settingNames)}) AS named (name) WHERE pg_catalog.current_setting(name, true) IS NOT NULL AND name NOT IN (SELECT pg_catalog.lower(name) FROM listed) AND name NOT IN ('role', 'session_authorization', 'seed')
-UNION ALL SELECT 'session_authorization', session_user::pg_catalog.text FROM pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) AS own WHERE own.usesysid <> (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user)
+UNION ALL SELECT 'session_authorization', session_user::pg_catalog.text FROM pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) AS own WHERE own.usesysid <> ${SESSION_USER_OID}
 UNION ALL SELECT 'role', pg_catalog.current_setting('role')
 ) AS set (name, setting)),
 'defaults', (SELECT pg_catalog.json_agg(DISTINCT pg_catalog.lower(pg_catalog.split_part(entry, '=', 1))) FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) AS entry),

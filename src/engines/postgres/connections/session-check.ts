@@ -26,6 +26,11 @@ const SPELLING_QUERY = 'SELECT pg_catalog.set_config($1, $2, true)'
 /** Categories of settings that neither restrict a session nor change its answers. */
 const TUNING = /^(?:Query Tuning|Resource Usage \/ (?!Disk)|Reporting and Logging|Statistics)/
 
+/** Lifts the timeout of a role for the rest of a simple query. */
+export const NO_TIMEOUT = 'SET LOCAL statement_timeout = 0'
+/** Needs no right to `pg_roles`. */
+export const SESSION_USER_OID = `pg_catalog.to_regrole(pg_catalog.quote_ident(session_user))::pg_catalog.oid`
+
 /** Whether a session has the node's formats and encoding. */
 export const HAS_FORMATS = [
   ...Object.entries({ ...FORMATS, client_encoding: 'UTF8' }).map(

@@ -7,12 +7,14 @@ import type { Access, PrimaryState } from '../../engine.ts'
 import type { PostgresFailover } from '../failover.ts'
 import { replicaError } from '../../engine-errors.ts'
 import { codeOf } from '../error-fields.ts'
-import { TIMELINE_QUERY } from '../server-reading.ts'
+import { STARTED_US, TIMELINE_QUERY } from '../server-reading.ts'
 import type { ClientPool, PoolUse } from '../pool/client-pool.ts'
 import type { PooledConnection } from '../pool/pooled-connection.ts'
+import { NO_TIMEOUT } from './session-check.ts'
 
 /** A function is denied, not supported, or missing. */
 const UNAVAILABLE = /^(?:42501|0A000|42883)$/
+const PRIMARY_START_QUERY = `SELECT ${STARTED_US} WHERE NOT pg_catalog.pg_is_in_recovery()`
 
 type Lineage = NonNullable<PrimaryState['inUse']>
 
@@ -66,12 +68,19 @@ export class TimelineCheck {
 
   /** Returns null if the server hides its timeline from this node's role, as from the watch. */
   async #ask(pool: ClientPool, on: PooledConnection, signal: AbortSignal): Promise<Lineage | null> {
+    const ask = async (sql: string): Promise<readonly string[]> =>
+      (await pool.ask<string[]>(on.client, `${NO_TIMEOUT}; ${sql}`, signal))[0] ?? []
     try {
-      const [row] = await pool.ask<[string, string]>(on.client, TIMELINE_QUERY, signal)
-      return { system: String(row?.[0]), timeline: Number(row?.[1]) }
+      const [system, timeline] = await ask(TIMELINE_QUERY)
+      return { system: String(system), timeline: Number(timeline) }
     } catch (error) {
-      if (UNAVAILABLE.test(codeOf(error)) && this.#failover.report() === null) return null
-      throw error
+      if (!UNAVAILABLE.test(codeOf(error))) throw error
+      const report = this.#failover.report()
+      if (report === null) return null
+      // A client's role may lack the rights of the watch, whose report holds for the same primary.
+      const [startedUs] = await ask(PRIMARY_START_QUERY)
+      if (Number(startedUs) !== report.startedUs) throw error
+      return report
     }
   }
 }

@@ -6,7 +6,7 @@ import { cancelledError } from '../../engine-errors.ts'
 import type { MeshClient } from '../connections/mesh-client.ts'
 import { cut, type RunClient } from '../connections/query-run.ts'
 import type { RoleLogin } from '../connections/role-login.ts'
-import { HAS_FORMATS } from '../connections/session-check.ts'
+import { HAS_FORMATS, NO_TIMEOUT, SESSION_USER_OID } from '../connections/session-check.ts'
 import type { LinkState } from '../links/server-link.ts'
 import { ServerSession } from '../connections/server-session.ts'
 import type { Slot } from './core/connection-queue.ts'
@@ -19,9 +19,12 @@ const ANSWER_TIMEOUT_MS = 5_000
 /** A statement without a client is cancelled this often, and its connection cut at last. */
 const CANCEL_MS = 1_000
 const ABANDONED_MS = 600_000
-/** A file's folder has the OID of the database, also where `pg_database` may not be read. */
-const FIRST_QUERY = `SELECT pg_catalog.pg_backend_pid(), ${HAS_FORMATS},
-  (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user), pg_catalog.current_database(),
+/**
+ * It runs as a client's role, which may have a timeout, and no right to `pg_roles` or `pg_database`.
+ * The folder of a file has the OID of the database.
+ */
+const FIRST_QUERY = `${NO_TIMEOUT}; SELECT pg_catalog.pg_backend_pid(), ${HAS_FORMATS},
+  ${SESSION_USER_OID}, pg_catalog.current_database(),
   pg_catalog.pg_relation_filepath('pg_catalog.pg_class')`
 
 interface OpenConnection extends RunClient {

@@ -234,6 +234,8 @@ function kindOfStep(tree: Tree): StatementKind {
 
 function kindOfSetting(name: string, values: unknown): StatementKind {
   if (name === 'search_path') return { ...SETTING, setsPath: true }
+  // It pins the session, which could not write any more at a replica.
+  if (name === 'temp_buffers' && values !== undefined) return { ...SETTING, server: 'primary' }
   const modes = modesOf(values, name)
   if (name.endsWith('_read_only') || modes.get('transaction_read_only') === '0') return WRITE
   const isolation = modes.get('transaction_isolation') ?? modes.get('default_transaction_isolation')
