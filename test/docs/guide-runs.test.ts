@@ -31,6 +31,7 @@ const runBy: Readonly<Record<string, string>> = {
   'docs/guides/production.md': 'guide-production',
   'docs/guides/http-api.md': 'guide-monitoring-and-http',
   'docs/guides/library.md': 'guide-library-messages',
+  'docs/guides/mesh.md': 'guide-mesh',
   'docs/guides/monitoring.md': 'guide-monitoring-and-http',
   'docs/guides/postgresql.md': 'guide-postgresql',
   'docs/guides/routing.md': 'guide-routing',
@@ -58,7 +59,9 @@ describe.each(pages)('%s', (page) => {
       .split('\n')
       .filter((line) => line.startsWith('```'))
       .filter((_, index) => index % 2 === 0)
-    expect(opening.filter((line) => !/^```(?:sh|text|ts|json|yaml|sql)$/.test(line))).toEqual([])
+    expect(
+      opening.filter((line) => !/^```(?:sh|text|ts|json|yaml|sql|mermaid)$/.test(line)),
+    ).toEqual([])
   })
 })
 
