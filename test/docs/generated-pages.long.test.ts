@@ -31,9 +31,12 @@ describe('generated pages', () => {
     expect(firstColumn(await read('docs/ERRORS.md'))).toEqual(Object.keys(ERRORS))
   })
 
-  it('docs/OPTIONS.md and the option tables name the same keys', async () => {
-    expect(firstColumn(await read('docs/OPTIONS.md')).toSorted()).toEqual(
-      [...OPTION_TABLE, ...ROUTING_OPTION_TABLE].map(({ key }) => key).toSorted(),
+  it.each([
+    ['docs/OPTIONS.md', OPTION_TABLE],
+    ['docs/ROUTING-OPTIONS.md', ROUTING_OPTION_TABLE],
+  ])('%s and its option table name the same keys', async (page, options) => {
+    expect(firstColumn(await read(page)).toSorted()).toEqual(
+      options.map(({ key }) => key).toSorted(),
     )
   })
 })

@@ -66,8 +66,8 @@ describe.each(pages)('%s', (page) => {
 })
 
 describe('configuration that guides show', () => {
-  it('has only names of docs/OPTIONS.md, in the text too', async () => {
-    const options = await read('docs/OPTIONS.md')
+  it('has only names of the pages of options, in the text too', async () => {
+    const options = (await read('docs/OPTIONS.md')) + (await read('docs/ROUTING-OPTIONS.md'))
     const texts = await Promise.all([...pages, 'docs/LIMITS.md', 'SECURITY.md'].map(read))
     const dotted = /(?<=`)(?:routing|membership|http|postgres|peers|tables)(?:\.(?!json)\w+)+/g
     const named = texts.join().match(dotted) ?? []

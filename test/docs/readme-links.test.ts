@@ -38,8 +38,8 @@ describe('links', () => {
       const path = file === '' ? page : join(dirname(page), file)
       if (!existsSync(join(root, path))) broken.push(target)
       else if (anchor !== undefined) {
-        const anchors = [...(await read(path)).matchAll(/^#+ (.+)$/gm)].map(([, heading]) =>
-          anchorOf(heading ?? ''),
+        const anchors = [...(await read(path)).matchAll(/^#+ (.+)$|<a id="([\w-]+)">/gm)].map(
+          ([, heading = '', id]) => id ?? anchorOf(heading),
         )
         if (!anchors.includes(anchor)) broken.push(target)
       }

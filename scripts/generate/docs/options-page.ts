@@ -1,5 +1,4 @@
 /** docs/OPTIONS.md: the options of a node, those that most operators set first. */
-import { ROUTING_GROUPS, ROUTING_OPTION_TABLE } from '../../../src/queries/routing/options.ts'
 import { TABLE_SETTINGS_HELP } from '../../../src/engines/files/table-options.ts'
 import { BASIC_OPTIONS, OPTION_TABLE, type Option } from '../../../src/node/config/table.ts'
 import { code, notice, table } from './markdown.ts'
@@ -78,12 +77,9 @@ a second to read; without it they wait.
 
 \`strict: true\` of the database turns the [warnings](guides/data-files.md#warnings-and-settings) about all its tables into errors.
 
-### Routing machines
+### Tuning of routing
 
-These options steer the choice among copies. Set them under \`routing\` in the configuration file, or in \`createNode\`; they have no flags and no
-variables.
-
-${(Object.keys(ROUTING_GROUPS) as Array<keyof typeof ROUTING_GROUPS>).map(routingGroup).join('\n\n')}
+The options under \`routing\` steer the choice among copies. Few meshes need them, so they have their own page: [ROUTING-OPTIONS.md](ROUTING-OPTIONS.md).
 
 ## Rules between options
 
@@ -92,12 +88,6 @@ A default gives way to the values that you set, so only two of your own can conf
 - \`pingTimeout\` must be below \`pingInterval\`, if you set both.
 - \`overloadLeaveMargin\` must be below \`cpuThreshold\` and \`memoryThreshold\`, for the node and for each database.
 - \`membership.ackTimeout\` must be below \`membership.probeInterval\`, and \`membership.ackTimeoutFloor\` must not exceed \`membership.ackTimeout\`.
-- At least one weight of \`routing.adaptive\` must be above 0.
-- \`routing.outliers.ejectionMax\` must not be below \`routing.outliers.baseEjection\`.
-- \`routing.feedback.brokenPenalty\` must not be below \`routing.feedback.prior\`.
-- \`routing.twoHop.leaveGainRatio\` must not exceed \`routing.twoHop.enterGainRatio\`.
-- \`routing.gate.limitMin\` must not exceed \`routing.gate.limitInitial\`, and that must not exceed \`inFlightMax\`.
-- \`hotspotRate\` over \`routing.hotspots.window\` must be at least one query.
 - Two databases cannot share a name.
 - Without a cluster key, \`listen\` must be a loopback address, unless \`insecure\` is set.
 `
@@ -114,11 +104,4 @@ function optionTable(options: readonly Option[]): string {
       help,
     ]),
   )
-}
-
-function routingGroup(group: keyof typeof ROUTING_GROUPS): string {
-  const rows = ROUTING_OPTION_TABLE.filter((option) => option.group === group).map(
-    ({ key, form, default: standard, help }) => [code(key), form.allowed, code(standard), help],
-  )
-  return `#### ${group}\n\n${ROUTING_GROUPS[group].what}\n\n${table(['Key', 'Takes', 'Default', 'What it does, and when to set it'], rows)}`
 }

@@ -4,10 +4,12 @@ import { commandsPage } from './commands-page.ts'
 import { code, notice, table } from './markdown.ts'
 import { metricsPage } from './metrics-page.ts'
 import { optionsPage } from './options-page.ts'
+import { routingOptionsPage } from './routing-options-page.ts'
 
 export const pages: Readonly<Record<string, () => string | Promise<string>>> = {
   'docs/COMMANDS.md': commandsPage,
   'docs/OPTIONS.md': optionsPage,
+  'docs/ROUTING-OPTIONS.md': routingOptionsPage,
   'docs/ERRORS.md': errorsPage,
   'docs/METRICS.md': metricsPage,
 }

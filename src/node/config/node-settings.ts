@@ -130,7 +130,7 @@ type Group<Options, Elsewhere extends string = never> = {
 }
 type WeightName = keyof RoutingOptions & `adaptive${string}`
 
-/** Options that steer the choice among copies, by group. docs/OPTIONS.md explains each. */
+/** Options that steer the choice among copies, by group. docs/ROUTING-OPTIONS.md explains each. */
 export interface RoutingSettings {
   readonly adaptive?: {
     readonly [

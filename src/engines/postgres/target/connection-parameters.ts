@@ -90,7 +90,7 @@ export function checkParameters(parameters: ConnectionParameters, refuse: Refuse
     else if (mayRestrict(name, value))
       throw refuse(
         `has the parameter ${name}, which is not known here`,
-        'Check its spelling against docs/guides/postgresql.md, or leave it out.',
+        'Check its spelling against "URLs" in docs/guides/postgresql-reference.md, or leave it out.',
       )
   }
   const isPort = (port: string): boolean =>

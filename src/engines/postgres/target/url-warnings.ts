@@ -10,7 +10,7 @@ export function urlWarnings(database: string, { unknown, parameters }: Connectio
     const meant = nearestName(name, [...OWN_PARAMETERS, ...Object.keys(PARAMETERS)])
     const advice =
       meant === null || meant === name
-        ? 'Check its spelling against docs/guides/postgresql.md.'
+        ? 'Check its spelling against "URLs" in docs/guides/postgresql-reference.md.'
         : `Did you mean ${meant}?`
     return `The URL of ${database} has the parameter ${shownName(name)}, which has no effect. ${advice}`
   })

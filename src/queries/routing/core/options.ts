@@ -130,7 +130,7 @@ export const ROUTING_OPTIONS = {
 
 /**
  * Weights, ties and limits of a routing decision; a name that ends in `Ms` is in milliseconds.
- * docs/OPTIONS.md explains each under `routing.choice` and `routing.adaptive`.
+ * docs/ROUTING-OPTIONS.md explains each under `routing.choice` and `routing.adaptive`.
  */
 export type RoutingOptions = { readonly [Name in keyof typeof ROUTING_OPTIONS]: number }
 
