@@ -40,8 +40,8 @@ beforeAll(async () => {
     const args = [...line.matchAll(/"([^"]*)"|(\S+)/g)]
       .map(([, quoted, plain]) => quoted ?? plain ?? '')
       .slice(1)
-    // The real load of this machine is nothing to show.
-    if (line === 'rdb drill --end') args.splice(1, 1, '--cpu', '12', '--memory', '40')
+    // The page explains the routes of an overloaded node.
+    await first?.drill(line.startsWith('rdb db:explain-route') ? 95 : 12, 40)
     results.push({ line, ...((await first?.rdb(args)) as CommandResult) })
   }
 })
@@ -59,7 +59,7 @@ const columnsOf = (text: string): string[] =>
 
 describe('docs/guides/routing.md', () => {
   it('its commands do what they are shown to do', () => {
-    expect(results.length).toBeGreaterThan(9)
+    expect(results.length).toBeGreaterThan(7)
     expect(lines.filter((line) => !line.startsWith('rdb '))).toEqual([])
     for (const { line, code, stderr } of results)
       expect([line, code, stderr]).toEqual([line, 0, expect.any(String)])

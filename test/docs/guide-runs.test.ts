@@ -28,6 +28,7 @@ const runBy: Readonly<Record<string, string>> = {
   'docs/guides/coordination.md': 'guide-coordination',
   'docs/guides/copies.md': 'guide-copies',
   'docs/guides/data-files.md': 'guide-data-files',
+  'docs/guides/duckdb.md': 'guide-duckdb',
   'docs/guides/production.md': 'guide-production',
   'docs/guides/http-api.md': 'guide-monitoring-and-http',
   'docs/guides/library.md': 'guide-library-messages',

@@ -43,7 +43,11 @@ beforeAll(async () => {
     (await first?.members())?.every(({ load }) => load?.drill === true),
   )
   const shell = await GuideShell.create({ folder: mesh.folder, dataDir: first?.dataDir ?? '' })
-  for (const block of blocks) ran.push({ block, result: await shell.run(block.script) })
+  for (const block of blocks) {
+    const result = await shell.run(block.script)
+    // Only this test pins the loads.
+    ran.push({ block, result: { ...result, stdout: result.stdout.replaceAll(' (drill)', '') } })
+  }
 })
 afterAll(() => mesh.stop())
 

@@ -108,12 +108,20 @@ export const swim: Experiment = {
     const messages = of('oursMessages')
     return [
       {
-        figure: `Periods until a crash is first detected, N = ${sizes}`,
+        figure: `Periods from a crash to the probe that finds it, N = ${sizes}`,
         target: '≈ 1.58 or less, flat in N',
         published: 'SWIM: 1.58',
         baseline: `plain SWIM ${list('swimPeriods')}`,
-        ours: `${list('oursPeriods')} (first suspicion after ${list('oursSuspectedPeriods')} periods; plain SWIM ${list('swimSuspectedPeriods')})`,
+        ours: list('oursPeriods'),
         isMet: isFlat && of('oursPeriods').every((value) => value <= 1.15 * EXPECTED_PERIODS),
+      },
+      {
+        figure: `Periods from a crash to the first suspicion, N = ${sizes}`,
+        target: '',
+        published: '',
+        baseline: `plain SWIM ${list('swimSuspectedPeriods')}`,
+        ours: list('oursSuspectedPeriods'),
+        isMet: null,
       },
       {
         figure: `Messages per member and period, N = ${sizes}`,
