@@ -28,9 +28,11 @@ const runBy: Readonly<Record<string, string>> = {
   'docs/guides/coordination.md': 'guide-coordination',
   'docs/guides/copies.md': 'guide-copies',
   'docs/guides/data-files.md': 'guide-data-files',
+  'docs/guides/duckdb.md': 'guide-duckdb',
   'docs/guides/production.md': 'guide-production',
   'docs/guides/http-api.md': 'guide-monitoring-and-http',
   'docs/guides/library.md': 'guide-library-messages',
+  'docs/guides/mesh.md': 'guide-mesh',
   'docs/guides/monitoring.md': 'guide-monitoring-and-http',
   'docs/guides/postgresql.md': 'guide-postgresql',
   'docs/guides/routing.md': 'guide-routing',
@@ -58,13 +60,15 @@ describe.each(pages)('%s', (page) => {
       .split('\n')
       .filter((line) => line.startsWith('```'))
       .filter((_, index) => index % 2 === 0)
-    expect(opening.filter((line) => !/^```(?:sh|text|ts|json|yaml|sql)$/.test(line))).toEqual([])
+    expect(
+      opening.filter((line) => !/^```(?:sh|text|ts|json|yaml|sql|mermaid)$/.test(line)),
+    ).toEqual([])
   })
 })
 
 describe('configuration that guides show', () => {
-  it('has only names of docs/OPTIONS.md, in the text too', async () => {
-    const options = await read('docs/OPTIONS.md')
+  it('has only names of the pages of options, in the text too', async () => {
+    const options = (await read('docs/OPTIONS.md')) + (await read('docs/ROUTING-OPTIONS.md'))
     const texts = await Promise.all([...pages, 'docs/LIMITS.md', 'SECURITY.md'].map(read))
     const dotted = /(?<=`)(?:routing|membership|http|postgres|peers|tables)(?:\.(?!json)\w+)+/g
     const named = texts.join().match(dotted) ?? []
