@@ -27,6 +27,11 @@ const RENEW_MS = 3_600_000
 /** A process counts as ended after this time without a renewal. It allows for long pauses. */
 const RENEWED_AGE_MS_MAX = 30 * 24 * 3_600_000
 const copyName = /^[0-9a-f]{16}(-\w{6})?$/
+/** Every build has this file, and every installation writes it anew. */
+const MAIN_FILE = 'dist/bundle/main.js'
+
+/** Names of the files in `users` that this module has created. */
+const ownUsers = new Set<string>()
 
 /**
  * Returns the folder of a copy of the installation, which stays while this process runs.
@@ -37,11 +42,10 @@ export function holdCopy(installation: string, store: string): string {
   const name = nameOf(files)
   fs.mkdirSync(store, { recursive: true, mode: 0o700 })
   // Root may run with another user's HOME, and must not load code that this user can change.
-  if (process.getuid !== undefined && fs.statSync(store).uid !== process.getuid())
-    throw new Error(`${store} belongs to another user`)
+  if (!isOwnFolder(store)) throw new Error(`${store} belongs to another user`)
   const shared = join(store, name)
   const hasJoined = joinCopy(shared, files)
-  deleteUnusedCopies(store)
+  deleteUnusedCopies(store, new Set())
   if (hasJoined) return shared
 
   const own = fs.mkdtempSync(`${shared}-`)
@@ -58,6 +62,37 @@ export function holdCopy(installation: string, store: string): string {
   }
   deleteFolder(own)
   return shared
+}
+
+/**
+ * Deletes the unused copies in a store when this process ends. Its own copy stays for the next
+ * start, unless the installation has been replaced or removed: no start would use it then.
+ * @param held `mainVersion` of the installation before the copy was made
+ */
+export function leaveCopy(copy: string, installation: string, held: string | null): void {
+  // The user may have deleted the store.
+  if (!fs.existsSync(copy)) return
+  const isOutdated = mainVersion(installation) !== held
+  deleteUnusedCopies(dirname(copy), isOutdated ? ownUsers : new Set())
+}
+
+/** Returns a text that changes with each installation or build; null if there is none. */
+export function mainVersion(installation: string): string | null {
+  const status = fs.statSync(join(installation, MAIN_FILE), { throwIfNoEntry: false })
+  return status === undefined ? null : `${status.ino}:${status.mtimeMs}`
+}
+
+/** Deletes the unused copies in a store that an earlier start has used, and this one does not. */
+export function clearFormerStore(store: string): void {
+  if (!fs.existsSync(store) || !isOwnFolder(store)) return
+  // A folder of this name may also hold files of the user, so delete only what is surely a copy.
+  const isCopy = (copy: string): boolean =>
+    ['users', MAIN_FILE].every((path) => fs.existsSync(join(copy, path)))
+  for (const copy of copiesIn(store).filter(isCopy)) deleteIfUnused(copy, new Set())
+}
+
+function isOwnFolder(folder: string): boolean {
+  return process.getuid === undefined || fs.statSync(folder).uid === process.getuid()
 }
 
 /** The name covers the boot, because a copy is not flushed and may be damaged by a power cut. */
@@ -100,6 +135,7 @@ function addUser(copy: string): string {
   const isLocked = lockFile(path) !== null
   const userFile = path + (isLocked ? LOCKED_SUFFIX : RENEWED_SUFFIX)
   fs.renameSync(path, userFile)
+  ownUsers.add(basename(userFile))
   if (!isLocked) keepRenewing(userFile)
   return userFile
 }
@@ -132,19 +168,29 @@ function pidNamespace(): string {
   return String(fs.existsSync(path) ? fs.statSync(path).ino : 0)
 }
 
-function deleteUnusedCopies(store: string): void {
-  for (const name of fs.readdirSync(store).filter((name) => copyName.test(name)))
-    // These errors mean that the copy is in use, or that another process is deleting it.
-    succeeds(() => deleteIfUnused(join(store, name)), 'ENOTEMPTY', 'EEXIST', 'ENOENT')
+function copiesIn(store: string): string[] {
+  const names = fs.readdirSync(store).filter((name) => copyName.test(name))
+  return names.map((name) => join(store, name))
 }
 
-function deleteIfUnused(copy: string): void {
+/** @param leaving names of the files in `users` whose process is about to end */
+function deleteUnusedCopies(store: string, leaving: ReadonlySet<string>): void {
+  for (const copy of copiesIn(store)) deleteIfUnused(copy, leaving)
+}
+
+function deleteIfUnused(copy: string, leaving: ReadonlySet<string>): void {
+  // These errors mean that the copy is in use, or that another process is deleting it.
+  succeeds(() => deleteWithEndedUsers(copy, leaving), 'ENOTEMPTY', 'EEXIST', 'ENOENT')
+}
+
+function deleteWithEndedUsers(copy: string, leaving: ReadonlySet<string>): void {
   const users = join(copy, 'users')
   const hasFolder = fs.existsSync(users)
   const userFiles = hasFolder ? fs.readdirSync(users).map((user) => join(users, user)) : []
   const isYoung = Math.abs(Date.now() - fs.statSync(copy).mtimeMs) < UNUSED_AGE_MS_MIN
   if (userFiles.length === 0 && isYoung) return
-  for (const userFile of userFiles.filter(hasEnded)) fs.unlinkSync(userFile)
+  const ended = userFiles.filter((file) => leaving.has(basename(file)) || hasEnded(file))
+  for (const userFile of ended) fs.unlinkSync(userFile)
   if (hasFolder) fs.rmdirSync(users)
   // Move it away first, so that a new copy of the same build can take the name meanwhile.
   const aside = fs.mkdtempSync(`${copy.replace(/-\w{6}$/, '')}-`)

@@ -2,7 +2,7 @@
  * Compares the installed packages with those in the bundle. An override or `npm audit fix` changes
  * only the installed ones, so it would silence an audit while the old code runs.
  */
-import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { errorMessage } from '../errors.ts'
 import type { Log } from '../log.ts'
@@ -12,11 +12,20 @@ import { installedAt } from './kept-build.ts'
 /** The file in which the build lists the versions of the bundled packages. */
 export const BUNDLED_VERSIONS_FILE = 'dist/bundle/packages.json'
 
+/**
+ * Why an installed package differs from the bundled one.
+ * - `override`: it is a direct dependency, which is pinned, or the project overrides it.
+ * - `update`: it was replaced after this package was installed, as `npm audit fix` does.
+ * - `drift`: it came with this package, because its dependent allows a range of versions.
+ */
+type Cause = 'override' | 'update' | 'drift'
+
 export interface PackagesNotice {
-  readonly level: 'info' | 'warn'
+  /** `debug`: the user has changed no package, so only `rdb doctor` shows the notice. */
+  readonly level: 'debug' | 'info' | 'warn'
   readonly text: string
   readonly nextStep: string
-  /** Every package that differs, also those which `text` only counts. */
+  /** Every package that differs, also those which `text` leaves out. */
   readonly packages: readonly string[]
 }
 
@@ -24,14 +33,15 @@ interface UnusedPackage {
   readonly name: string
   readonly installed: string
   readonly bundled: readonly string[]
-  /** Direct dependencies are pinned, so only the user changes them. Others also drift. */
-  readonly isOverridden: boolean
+  readonly cause: Cause
 }
 
-/** Dozens of indirect packages differ in a fresh installation, and would bury other warnings. */
-const DRIFTED_NAMED_MAX = 3
+/** `npm update` replaces dozens of packages, whose names would bury other warnings. */
+const UPDATED_NAMED_MAX = 3
+/** A slow installation writes its last package this long after its first. */
+const INSTALLATION_MS_MAX = 10 * 60_000
 
-export function logUnusedPackages(log: Pick<Log, 'info' | 'warn'>): void {
+export function logUnusedPackages(log: Pick<Log, 'debug' | 'info' | 'warn'>): void {
   const notice = unusedPackagesNotice()
   if (notice === null) return
   const { level, text, ...fields } = notice
@@ -42,17 +52,7 @@ export function logUnusedPackages(log: Pick<Log, 'info' | 'warn'>): void {
 export function unusedPackagesNotice(root = installedAt()): PackagesNotice | null {
   try {
     const unused = root === null ? [] : findUnusedPackages(root)
-    if (unused.length === 0) return null
-    const overridden = describe(unused.filter(({ isOverridden }) => isOverridden))
-    const drifted = describe(unused.filter(({ isOverridden }) => !isOverridden))
-    const counted = `${drifted.length} indirect ones, which rdb logs --json lists`
-    const named = [...overridden, ...(drifted.length > DRIFTED_NAMED_MAX ? [counted] : drifted)]
-    return {
-      level: overridden.length > 0 ? 'warn' : 'info',
-      text: `The node runs its bundled packages, not the installed ones: ${named.join('; ')}.`,
-      nextStep: 'If you need the installed versions, build the package with them: see SECURITY.md.',
-      packages: [...overridden, ...drifted],
-    }
+    return unused.length === 0 ? null : noticeOf(unused)
   } catch (error) {
     return {
       level: 'warn',
@@ -60,6 +60,33 @@ export function unusedPackagesNotice(root = installedAt()): PackagesNotice | nul
       nextStep: 'Let the installation finish, or repeat it.',
       packages: [],
     }
+  }
+}
+
+function noticeOf(unused: readonly UnusedPackage[]): PackagesNotice {
+  const causedBy = (wanted: Cause): string[] =>
+    describe(unused.filter(({ cause }) => cause === wanted))
+  const [overridden, updated] = [causedBy('override'), causedBy('update')]
+  const packages = [...overridden, ...updated, ...causedBy('drift')]
+  const nextStep =
+    'If you need the installed versions, build the package with them: see SECURITY.md.'
+  if (overridden.length === 0 && updated.length === 0) {
+    const count =
+      packages.length === 1 ? '1 indirect dependency' : `${packages.length} indirect dependencies`
+    const text = `The installation has other versions of ${count} than the bundle that runs, which is normal.`
+    return { level: 'debug', text, nextStep, packages }
+  }
+  const unnamed = updated.length - UPDATED_NAMED_MAX
+  const named = [
+    ...overridden,
+    ...updated.slice(0, UPDATED_NAMED_MAX),
+    ...(unnamed > 0 ? [`and ${unnamed} more, which rdb doctor --json lists`] : []),
+  ]
+  return {
+    level: overridden.length > 0 ? 'warn' : 'info',
+    text: `Overrides and updates of packages do not reach the node, which runs the versions in its bundle: ${named.join('; ')}.`,
+    nextStep,
+    packages,
   }
 }
 
@@ -103,6 +130,12 @@ function findUnusedPackages(root: string): UnusedPackage[] {
   const direct = new Set(foldersBelow(root))
   const folders = new Set(direct)
   const overrides = overridesAround(root)
+  const installedMs = statSync(dirname(join(root, BUNDLED_VERSIONS_FILE))).mtimeMs
+  const causeOf = (name: string, folder: string): Cause => {
+    if (direct.has(folder) || overrides.has(name)) return 'override'
+    // Files may have the time of their archive or of a shared store. Folders are created anew.
+    return statSync(folder).mtimeMs > installedMs + INSTALLATION_MS_MAX ? 'update' : 'drift'
+  }
   const unused: UnusedPackage[] = []
   // The loop also visits the folders that it adds.
   for (const folder of folders) {
@@ -111,12 +144,7 @@ function findUnusedPackages(root: string): UnusedPackage[] {
     const bundled = versions.get(name)
     if (bundled === undefined) continue
     if (!bundled.includes(installed))
-      unused.push({
-        name,
-        installed,
-        bundled,
-        isOverridden: direct.has(folder) || overrides.has(name),
-      })
+      unused.push({ name, installed, bundled, cause: causeOf(name, folder) })
     for (const below of foldersBelow(folder, manifest)) folders.add(below)
   }
   return unused

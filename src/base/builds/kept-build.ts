@@ -5,9 +5,10 @@
 import { existsSync, statSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { errorMessage } from '../errors.ts'
 import { stateFolder } from '../files/state-folder.ts'
 import type { Log } from '../log.ts'
-import { holdCopy } from './build-store.ts'
+import { clearFormerStore, holdCopy, leaveCopy, mainVersion } from './build-store.ts'
 
 const installation = fileURLToPath(new URL('../../..', import.meta.url))
 /** False for the sources, and for a program that has bundled this package with its own code. */
@@ -29,12 +30,25 @@ export function keepBuild(dataDir: string | undefined): string | null {
   const places = [() => stateFolder(process.env), ...(dataDir ? [() => dataDir] : [])]
   for (const place of places) {
     try {
-      return (copy = holdCopy(installation, ownFolder(resolve(place(), 'builds'))))
+      const version = mainVersion(installation)
+      const held = holdCopy(installation, ownFolder(resolve(place(), 'builds')))
+      process.once('exit', () => cleanUp(() => leaveCopy(held, installation, version)))
+      if (dataDir) cleanUp(() => clearFormerStore(resolve(dataDir, 'builds')))
+      return (copy = held)
     } catch (error) {
       problems.push((error as Error).message)
     }
   }
   return null
+}
+
+/** Reports a failure on stderr, because no log is open before the start or at the exit. */
+function cleanUp(deleteCopies: () => void): void {
+  try {
+    deleteCopies()
+  } catch (error) {
+    process.stderr.write(`warning: cannot delete an unused build: ${errorMessage(error)}\n`)
+  }
 }
 
 /** Refuses a folder that root would create inside another user's home, as under `sudo -E`. */

@@ -16,9 +16,7 @@ export async function warnOfUrl(name: string, path: string, { stderr }: CliConte
 
 export async function warnOfPackages({ stderr }: CliContext): Promise<void> {
   const notice = unusedPackagesNotice()
-  if (notice === null) return
+  if (notice === null || notice.level === 'debug') return
   const { level, text, nextStep } = notice
-  await stderr.write(
-    level === 'warn' ? `warning: ${text}\n  next: ${nextStep}\n` : `note: ${text}\n`,
-  )
+  await stderr.write(`${level === 'warn' ? 'warning' : 'note'}: ${text}\n  next: ${nextStep}\n`)
 }

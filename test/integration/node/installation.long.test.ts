@@ -59,6 +59,36 @@ it('serves its first client and starts an engine without its installation, until
   expect(await node.exited).toEqual({ code: 0, signal: null })
 })
 
+it('deletes the copy of a replaced installation when its last node stops', async () => {
+  const store = join(mesh.folder, 'state/reedbase-mesh/builds')
+  const nodes = [await mesh.start('one', { checkout }), await mesh.start('two', { checkout })]
+  for (const node of nodes) await node.ready()
+  install('bbbbbbbb')
+  const copiesLeft: number[] = []
+  for (const node of nodes) {
+    node.child.kill('SIGTERM')
+    await node.exited
+    copiesLeft.push(fs.readdirSync(store).length)
+  }
+  expect(copiesLeft).toEqual([1, 0])
+})
+
+it('tells only doctor of indirect packages that the installation has brought', async () => {
+  const file = join(checkout, 'dist/bundle/packages.json')
+  const versions = JSON.parse(fs.readFileSync(file, 'utf8')) as object
+  fs.writeFileSync(file, JSON.stringify({ ...versions, 'pg-protocol': ['0.0.1'] }))
+  const rdb = (...args: string[]): string => {
+    const line = [join(checkout, 'bin/rdb.js'), ...args, '--data-dir', join(mesh.folder, 'fresh')]
+    const { stdout, stderr } = spawnSync(process.execPath, line, { encoding: 'utf8' })
+    return stdout + stderr
+  }
+  const ports = ['--listen', '127.0.0.1:0', '--http-listen', 'off', '--postgres-listen', 'off']
+  const shown = [rdb('start', '--background', ...ports), rdb('stop'), rdb('logs')].join('')
+  expect(shown).toContain('stopped.')
+  expect(shown).not.toContain('bundle')
+  expect(rdb('doctor')).toMatch(/^ok +software +.* 1 indirect dependency/m)
+})
+
 it('keeps the build in the data folder if the user has no folder for it', async () => {
   vi.stubEnv('XDG_STATE_HOME', '/dev/null')
   const node = await mesh.start('homeless', { checkout })

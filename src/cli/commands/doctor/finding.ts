@@ -7,6 +7,8 @@ export interface Finding {
   readonly text: string
   /** The next step, if possible a command. Null if nothing is wrong or the text names the step. */
   readonly remedy: string | null
+  /** The installed packages that differ from the bundled ones, in the finding about them. */
+  readonly packages?: readonly string[]
 }
 
 export function ok(area: string, text: string): Finding {

@@ -1,5 +1,6 @@
 /** Checks the host: software, clock, disk, CPU, file descriptors and socket buffers. */
 import { readFile, statfs } from 'node:fs/promises'
+import { type PackagesNotice, unusedPackagesNotice } from '../../../base/builds/bundled-packages.ts'
 import { untestedSystem } from '../../../base/process/platform.ts'
 import { formatBytes, formatCount } from '../../output/format.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
@@ -35,7 +36,18 @@ export async function softwareFindings(): Promise<Finding[]> {
           ),
         ]),
     await duckdbFinding(),
+    ...packageFindings(unusedPackagesNotice()),
   ]
+}
+
+/** Reports installed packages that do not run. It warns only if the user has changed one. */
+export function packageFindings(notice: PackagesNotice | null): Finding[] {
+  if (notice === null) return []
+  const { level, nextStep, packages } = notice
+  const text = notice.text.replace(/\.$/, '')
+  return level === 'debug'
+    ? [{ ...ok('software', `${text}; rdb doctor --json lists them`), packages }]
+    : [{ ...warn('software', text, nextStep), packages }]
 }
 
 async function duckdbFinding(): Promise<Finding> {

@@ -3,7 +3,13 @@ import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import { holdCopy } from '../../../../src/base/builds/build-store.ts'
+import {
+  clearFormerStore,
+  holdCopy,
+  leaveCopy,
+  mainVersion,
+} from '../../../../src/base/builds/build-store.ts'
+import { lockFile } from '../../../../src/base/files/file-lock.ts'
 
 let folder: string
 const MAIN = 'dist/bundle/main.js'
@@ -116,4 +122,59 @@ it.each([
   fs.renameSync(join(users, user), join(users, user.split('@').with(3, '1').join('@')))
   write(MAIN, 'second')
   expect(fs.readdirSync(dirname(hold()))).toHaveLength(copies)
+})
+
+/** Holds a copy, and returns it with the function that runs when its process ends. */
+function holdUntilExit(): { readonly copy: string; readonly exit: () => void } {
+  const installed = join(folder, 'installed')
+  const version = mainVersion(installed)
+  const copy = hold()
+  return { copy, exit: () => leaveCopy(copy, installed, version) }
+}
+
+function endUsers(copy: string): void {
+  const users = join(copy, 'users')
+  for (const user of fs.readdirSync(users)) fs.unlinkSync(join(users, user))
+  fs.writeFileSync(join(users, '1@1@earlier@1@elsewhere@0@locked'), '')
+}
+
+it('keeps only the copy of the present installation when its last user ends', () => {
+  const old = hold()
+  write(MAIN, 'second')
+  const { copy, exit } = holdUntilExit()
+  endUsers(old)
+  exit()
+  expect([fs.existsSync(old), fs.existsSync(copy)]).toEqual([false, true])
+})
+
+it.each([
+  ['replaced', () => fs.utimesSync(join(folder, 'installed', MAIN), 0, 0)],
+  ['removed', () => fs.rmSync(join(folder, 'installed'), { recursive: true })],
+])('deletes the copy of a %s installation when its last user ends', (_, change) => {
+  const { exit } = holdUntilExit()
+  change()
+  exit()
+  expect(fs.readdirSync(join(folder, 'store'))).toEqual([])
+})
+
+it('keeps the copy of a removed installation while another process uses it', () => {
+  const { copy, exit } = holdUntilExit()
+  const other = join(copy, 'users', '1@1@earlier@1@elsewhere@0@locked')
+  fs.writeFileSync(other, '')
+  onTestFinished(lockFile(other) ?? expect.unreachable())
+  fs.rmSync(join(folder, 'installed'), { recursive: true })
+  exit()
+  expect(fs.readFileSync(join(copy, MAIN), 'utf8')).toBe('first')
+})
+
+it('clears a former store of unused copies, and of nothing else', () => {
+  const unused = hold()
+  write(MAIN, 'second')
+  const used = hold()
+  const foreign = join(folder, 'store', '0123456789abcdef')
+  fs.mkdirSync(foreign)
+  fs.utimesSync(foreign, 0, 0)
+  endUsers(unused)
+  clearFormerStore(join(folder, 'store'))
+  expect([unused, used, foreign].map((path) => fs.existsSync(path))).toEqual([false, true, true])
 })
