@@ -139,7 +139,7 @@ export const ERRORS = {
   ),
   ERR_MEMBER_ALIVE: misuse(
     'The member to remove still responds.',
-    'Run rdb leave on its host, or keep it out with rdb peers:deny.',
+    'Run rdb stop on its host, or keep it out with rdb peers:deny.',
   ),
   ERR_CANNOT_RESTART: misuse(
     'A node cannot be restarted by a command or by other members, or a rolling restart is running already.',
@@ -163,7 +163,7 @@ export const ERRORS = {
     4,
   )(
     'The node did not stop within the timeout.',
-    'Run rdb leave again with a longer --timeout, or end its process.',
+    'Run rdb stop again with a longer --timeout, or end its process.',
   ),
   ERR_NO_HEALTHY_PEER: transient(
     'The query cannot run on this node, and every other node that serves the database failed, refused or is overloaded.',

@@ -16,6 +16,19 @@ const families: readonly string[] = [
     }),
   ),
 ]
+/** Names that users expect from other tools, with the commands that do those jobs here. */
+const GUESSES: ReadonlyMap<string, string> = new Map([
+  ['db:backup', 'db:export (one database) or backup (the whole node)'],
+  ['db:dump', 'db:export (one database) or backup (the whole node)'],
+  [
+    'db:restore',
+    'db:recover (an earlier state), archive:restore (from an archive) or restore (from a backup)',
+  ],
+  ['db:list', 'db:databases'],
+  ['db:ls', 'db:databases'],
+  ['db:status', 'db:nodes (one database) or db:databases (all)'],
+  ['db:add', 'db:register (an existing database) or db:create (a new one)'],
+])
 const PARTS_MAX = Math.max(...commandNames.map((name) => name.split(':').length))
 
 /** Accepts `rdb lease run` for `rdb lease:run`, also after `help` and `--no-color`. */
@@ -34,6 +47,10 @@ export function unknownCommandText(given: string, next = ''): string {
   const unknown = `unknown command ${JSON.stringify(given)}`
   if (/^\.{0,2}\//.test(given)) return `${unknown}; to serve that path, put start before it`
   const name = given.replace(/:$/, '')
+  const words = families.includes(name) ? [name, next] : [name]
+  const guessed = GUESSES.get(words.join(':'))
+  if (guessed !== undefined)
+    return `unknown command ${JSON.stringify(words.join(' '))}; did you mean ${guessed}?`
   if (families.includes(name)) {
     const meant = nearestOf(name, next)
     return meant === null

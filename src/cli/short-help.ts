@@ -17,13 +17,10 @@ export function shortHelp(description: string): string {
   const everyday = all.filter(({ isEveryday }) => isEveryday === true)
   const width = Math.max(...everyday.map(({ name }) => name.length))
   return `Usage: rdb [options] [command]
-
 ${description}
 
-Everyday commands:
 ${everyday.map(({ name, summary }) => `  ${name.padEnd(width)}  ${summary}`).join('\n')}
 
-All ${all.length} commands: rdb help --all
-Help for a command: rdb <command> --help
+rdb help --all lists all ${all.length} commands. rdb <command> --help explains one.
 `
 }

@@ -23,7 +23,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     },
     {
       name: 'stop',
-      summary: 'stop the local node and wait for its end',
+      summary: 'stop the local node gracefully, and wait for its end',
       isEveryday: true,
       isDestructive: true,
       load: async () => (await import('./node/leave.ts')).configureStop,
@@ -54,18 +54,6 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./doctor/doctor.ts')).configureDoctor,
     },
     {
-      name: 'backup',
-      summary: 'save everything that the local node cannot recreate',
-      isEveryday: true,
-      load: async () => (await import('./backup/backup.ts')).configureBackup,
-    },
-    {
-      name: 'restore',
-      summary: 'fill a data folder from a backup',
-      isDestructive: true,
-      load: async () => (await import('./backup/restore.ts')).configureRestore,
-    },
-    {
       name: 'monitor',
       summary: 'follow the events and the log of the local node',
       load: async () => (await import('./node/monitor.ts')).configureMonitor,
@@ -88,7 +76,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     },
     {
       name: 'leave',
-      summary: 'stop the local node gracefully',
+      summary: 'another name for stop',
       isDestructive: true,
       load: async () => (await import('./node/leave.ts')).configureLeave,
     },
@@ -104,7 +92,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     },
     {
       name: 'db:measure:stop',
-      summary: 'stop the local node gracefully, like leave',
+      summary: 'another name for stop',
       isDestructive: true,
       load: async () => (await import('./node/leave.ts')).configureMeasureStop,
     },
@@ -115,7 +103,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./node/measurement.ts')).configureMeasureRestart,
     },
   ],
-  'Databases:': [
+  'Queries:': [
     {
       name: 'db:query',
       summary: 'run a query on the nearest healthy copy',
@@ -129,20 +117,9 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./queries/shell.ts')).configureShell,
     },
     {
-      name: 'cost',
-      summary: 'show bytes and money by database and pair of datacenters',
-      load: async () => (await import('./cost/cost.ts')).configureCost,
-    },
-    {
-      name: 'transactions',
-      summary: 'list the transactions across databases that are in doubt',
-      load: async () => (await import('./queries/transactions.ts')).configureTransactions,
-    },
-    {
-      name: 'transactions:resolve',
-      summary: 'finish a transaction whose decision is lost',
-      isDestructive: true,
-      load: async () => (await import('./queries/transactions.ts')).configureResolve,
+      name: 'db:tables',
+      summary: 'show the tables of a database, their columns and files',
+      load: async () => (await import('./databases/tables.ts')).configureTables,
     },
     {
       name: 'db:explain-route',
@@ -150,15 +127,22 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./queries/explain-route.ts')).configureExplainRoute,
     },
     {
-      name: 'db:databases',
-      summary: 'list the databases of the mesh and the nodes that serve them',
-      isEveryday: true,
-      load: async () => (await import('./databases/nodes.ts')).configureDatabases,
+      name: 'db:routing:config',
+      summary: 'show or change the thresholds and strategy of a database',
+      load: async () => (await import('./databases/routing-config.ts')).configureRouting,
     },
     {
-      name: 'db:tables',
-      summary: 'show the tables of a database, their columns and files',
-      load: async () => (await import('./databases/tables.ts')).configureTables,
+      name: 'cost',
+      summary: 'show bytes and money by database and pair of datacenters',
+      load: async () => (await import('./cost/cost.ts')).configureCost,
+    },
+  ],
+  'Databases:': [
+    {
+      name: 'db:databases',
+      summary: 'list the databases, and the nodes that serve them',
+      isEveryday: true,
+      load: async () => (await import('./databases/nodes.ts')).configureDatabases,
     },
     {
       name: 'db:nodes',
@@ -167,19 +151,20 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./databases/nodes.ts')).configureNodes,
     },
     {
-      name: 'db:verify',
-      summary: 'compare all copies of a database by their hashes',
-      load: async () => (await import('./databases/verify.ts')).configureVerify,
-    },
-    {
       name: 'db:latency',
       summary: 'show current and past round trips to the nodes of a database',
       load: async () => (await import('./databases/latency.ts')).configureLatency,
     },
     {
       name: 'db:create',
-      summary: 'make an empty DuckDB database and serve it on the local node',
+      summary: 'create an empty DuckDB database on the local node',
+      isEveryday: true,
       load: async () => (await import('./databases/registry.ts')).configureCreate,
+    },
+    {
+      name: 'db:import',
+      summary: 'load data files into a table of a DuckDB database',
+      load: async () => (await import('./databases/import.ts')).configureImport,
     },
     {
       name: 'db:convert',
@@ -187,9 +172,58 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./databases/convert.ts')).configureConvert,
     },
     {
-      name: 'db:import',
-      summary: 'load data files into a table of a DuckDB database',
-      load: async () => (await import('./databases/import.ts')).configureImport,
+      name: 'db:register',
+      summary: 'start serving a database on the local node',
+      load: async () => (await import('./databases/registry.ts')).configureRegister,
+    },
+    {
+      name: 'db:unregister',
+      summary: 'stop serving a database on the local node',
+      isDestructive: true,
+      load: async () => (await import('./databases/registry.ts')).configureUnregister,
+    },
+  ],
+  'Copies and failover:': [
+    {
+      name: 'db:follow',
+      summary: 'fetch a database from another node, and keep it equal',
+      isEveryday: true,
+      load: async () => (await import('./databases/follow.ts')).configureFollow,
+    },
+    {
+      name: 'db:unfollow',
+      summary: 'stop following a database, and delete its fetched files',
+      isDestructive: true,
+      load: async () => (await import('./databases/follow.ts')).configureUnfollow,
+    },
+    {
+      name: 'db:verify',
+      summary: 'compare all copies of a database by their hashes',
+      load: async () => (await import('./databases/verify.ts')).configureVerify,
+    },
+    {
+      name: 'db:promote',
+      summary: 'move the writes of a database to a follower or a PostgreSQL server',
+      load: async () => (await import('./databases/promote.ts')).configurePromote,
+    },
+    {
+      name: 'db:failover',
+      summary: 'show or change the failover policy of a DuckDB database',
+      load: async () => (await import('./databases/failover.ts')).configureFailover,
+    },
+  ],
+  'Backups:': [
+    {
+      name: 'backup',
+      summary: 'save everything that the local node cannot recreate',
+      isEveryday: true,
+      load: async () => (await import('./backup/backup.ts')).configureBackup,
+    },
+    {
+      name: 'restore',
+      summary: 'fill a data folder from a backup',
+      isDestructive: true,
+      load: async () => (await import('./backup/restore.ts')).configureRestore,
     },
     {
       name: 'db:export',
@@ -221,38 +255,8 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       summary: 'check an archive, and show the times that it covers',
       load: async () => (await import('./backup/archive.ts')).configureArchiveVerify,
     },
-    {
-      name: 'db:register',
-      summary: 'start serving a database on the local node',
-      load: async () => (await import('./databases/registry.ts')).configureRegister,
-    },
-    {
-      name: 'db:unregister',
-      summary: 'stop serving a database on the local node',
-      isDestructive: true,
-      load: async () => (await import('./databases/registry.ts')).configureUnregister,
-    },
-    {
-      name: 'db:follow',
-      summary: 'fetch a database from another node, serve it, and keep it equal',
-      load: async () => (await import('./databases/follow.ts')).configureFollow,
-    },
-    {
-      name: 'db:unfollow',
-      summary: 'stop following a database, and delete its fetched files',
-      isDestructive: true,
-      load: async () => (await import('./databases/follow.ts')).configureUnfollow,
-    },
-    {
-      name: 'db:promote',
-      summary: 'move the writes of a database to a follower or a PostgreSQL server',
-      load: async () => (await import('./databases/promote.ts')).configurePromote,
-    },
-    {
-      name: 'db:failover',
-      summary: 'show or change who takes over the writes of a DuckDB database',
-      load: async () => (await import('./databases/failover.ts')).configureFailover,
-    },
+  ],
+  'PostgreSQL:': [
     {
       name: 'db:pause',
       summary: 'hold the clients of a PostgreSQL database for maintenance',
@@ -271,9 +275,15 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./databases/steering.ts')).configureEndClient,
     },
     {
-      name: 'db:routing:config',
-      summary: 'show or change the thresholds and strategy of a database',
-      load: async () => (await import('./databases/routing-config.ts')).configureRouting,
+      name: 'transactions',
+      summary: 'list the transactions across databases that are in doubt',
+      load: async () => (await import('./queries/transactions.ts')).configureTransactions,
+    },
+    {
+      name: 'transactions:resolve',
+      summary: 'finish a transaction whose decision is lost',
+      isDestructive: true,
+      load: async () => (await import('./queries/transactions.ts')).configureResolve,
     },
   ],
   'Mesh:': [
@@ -321,6 +331,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'coordination:init',
       summary: 'create the coordination group, which elects a leader',
+      isEveryday: true,
       load: async () => (await import('./coordination/coordination.ts')).configureCoordinationInit,
     },
     {
@@ -438,7 +449,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     },
     {
       name: 'peers:list',
-      summary: 'list the allowed and denied peers',
+      summary: 'list the rules that allow and deny peers',
       load: async () => (await import('./access/peers.ts')).configureList,
     },
     {

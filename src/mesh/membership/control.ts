@@ -47,7 +47,7 @@ export async function forceLeave(
   const member = members.find(({ record }) => record.peerId === peerId)
   if (member?.local === true)
     throw new MeshError('ERR_MEMBER_ALIVE', `${name} is the local node`, {
-      nextStep: 'Run rdb leave to stop the local node.',
+      nextStep: 'Run rdb stop to stop the local node.',
     })
   if (member !== undefined && member.removedBy !== null) return { peerId, name, wasGone: true }
   if (

@@ -412,7 +412,7 @@ describe('leave', () => {
       code: 4,
       stdout: 'Stopping db1…\n',
       stderr:
-        'error: db1 (process 42) is still stopping (ERR_LEAVE_TIMEOUT)\nnext: Keep waiting with rdb leave --timeout 5m, or end the process: kill 42\n',
+        'error: db1 (process 42) is still stopping (ERR_LEAVE_TIMEOUT)\nnext: Keep waiting with rdb stop --timeout 5m, or end the process: kill 42\n',
     })
   })
 

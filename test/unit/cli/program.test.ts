@@ -1,5 +1,7 @@
+import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { MeshError } from '../../../src/base/errors.ts'
+import { commandNames } from '../../../src/cli/command-names.ts'
 import { FakeProcess } from './fake-context.ts'
 
 describe('rdb', () => {
@@ -53,6 +55,29 @@ describe('rdb', () => {
     expect(stdout).toContain(`Usage: rdb ${command}`)
     expect(stdout).toMatch(new RegExp(`Examples:\n(?:.*\n)*.*rdb ${command}`))
     expect((await new FakeProcess().run('help', command)).stdout).toBe(stdout)
+  })
+
+  it('--help has the commands of the README', async () => {
+    const readme = readFileSync(new URL('../../../README.md', import.meta.url), 'utf8')
+    const used = [...readme.matchAll(/\brdb ([a-z:-]+)/g)].map(([, name = '']) => name)
+    const { stdout } = await new FakeProcess().run('--help')
+    const isMissing = (name: string): boolean =>
+      commandNames.includes(name) && !stdout.includes(`\n  ${name} `)
+    expect(used).toContain('start')
+    expect(used.filter(isMissing)).toEqual([])
+  })
+
+  it('help --all has short groups, and shows the other names of stop', async () => {
+    const { stdout } = await new FakeProcess().run('help', '--all')
+    const sizes = stdout.split('\n\n').map((group) => group.match(/^ {2}[a-z]/gm)?.length ?? 0)
+    expect(Math.max(...sizes)).toBeLessThanOrEqual(15)
+    expect(stdout).toMatch(/^ {2}leave +another name for stop$/m)
+    expect(stdout).toMatch(/^ {2}db:measure:stop +another name for stop$/m)
+  })
+
+  it('start --help has a PostgreSQL example', async () => {
+    const { stdout } = await new FakeProcess().run('start', '--help')
+    expect(stdout).toMatch(/^ {2}rdb start .*postgres:\/\/.*servers=all&roles=server/m)
   })
 
   it.each([[['version']], [['--version']], [['-V']], [['--version', 'stop']]])(
@@ -123,6 +148,10 @@ describe('rdb', () => {
     ['lease:lsit', '"lease:lsit"; did you mean lease:list?'],
     ['users:delete ann', '"users:delete"; choose users:add, users:list, users:password or'],
     ['users remoev ann', '"users remoev"; did you mean users:remove?'],
+    ['db:backup shop', '"db:backup"; did you mean db:export (one database) or backup ('],
+    ['db:restore', '"db:restore"; did you mean db:recover (an earlier state), archive:restore ('],
+    ['db:list', '"db:list"; did you mean db:databases?'],
+    ['db list', '"db list"; did you mean db:databases?'],
     ['stpo', '"stpo"; did you mean stop?'],
     // Nearest are leave, restart and settings:unset, which stop or delete something.
     ['live', '"live" ('],

@@ -26,7 +26,7 @@ const notes = `A primary with failover=auto first hands its writes to a follower
 
 export function configureStop(command: Command, context: CliContext): void {
   stopCommand(command, context, {
-    notes: `${notes} The command returns when the process has ended.`,
+    notes: `${notes} The command returns when the process has ended.\nrdb leave and rdb db:measure:stop are other names for it.`,
     examples: ['rdb stop', 'rdb stop --node paris-a', 'rdb stop --timeout 2m --json'],
   })
 }
@@ -96,7 +96,7 @@ export async function stopNode(
     await stdout.write('\n')
     if (!waited.aborted || node.signal.aborted) throw error
     throw new MeshError('ERR_LEAVE_TIMEOUT', `${name} (process ${pid}) is still stopping`, {
-      nextStep: `Keep waiting with rdb leave --timeout 5m, or end the process: kill ${pid}`,
+      nextStep: `Keep waiting with rdb stop --timeout 5m, or end the process: kill ${pid}`,
       details: { pid },
     })
   } finally {

@@ -50,7 +50,7 @@ export function configureMeasureStart(command: Command, context: CliContext): vo
   explainStartOptions(command)
   nodeCommand(command, context, {
     isOwnFolder: true,
-    notes: `If no node is running on the data folder, this starts one in the background. It reads reedbase.yaml in the data folder, unless --config (after --) or REEDBASE_CONFIG names another file, writes its log to node.log there, and runs until rdb db:measure:stop. If a node is already running, this shows what it measures, and --interval changes its ping interval.`,
+    notes: `If no node is running on the data folder, this starts one in the background. It reads reedbase.yaml in the data folder, unless --config (after --) or REEDBASE_CONFIG names another file, writes its log to node.log there, and runs until rdb stop. If a node is already running, this shows what it measures, and --interval changes its ping interval.`,
     examples: [
       'rdb db:measure:start users_prod --db users_prod=./data/users_prod',
       'rdb db:measure:start users_prod --interval 60',
@@ -143,7 +143,7 @@ async function adjust(
     throw new MeshError(
       'ERR_OPTION_INVALID',
       `the node on ${node.dataDir} is already running and cannot take start options`,
-      { nextStep: 'Leave out the options after --, or run rdb db:measure:stop first.' },
+      { nextStep: 'Leave out the options after --, or run rdb stop first.' },
     )
   if (intervalMs === null || intervalMs === running.pingIntervalMs) return
   const view = await node.ask('routing-config', {

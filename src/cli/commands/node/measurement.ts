@@ -42,7 +42,7 @@ export function configureMeasureStatus(command: Command, context: CliContext): v
 export function configureMeasureRestart(command: Command, context: CliContext): void {
   command.argument('[database]', 'name of a database, to show its own thresholds')
   nodeCommand(addTimeoutOption(command).option('--json', 'print JSON'), context, {
-    notes: `Stops the node like rdb leave and starts it in the background, in the same folder and with the flags and REEDBASE_… variables of its last start. A stopped node is only started. Addresses of webhooks and trace collectors are not saved, because they may hold secrets: set their variables again or put them into the configuration file. Other variables, such as PGPASSWORD, are taken from this command.`,
+    notes: `Stops the node like rdb stop and starts it in the background, in the same folder and with the flags and REEDBASE_… variables of its last start. A stopped node is only started. Addresses of webhooks and trace collectors are not saved, because they may hold secrets: set their variables again or put them into the configuration file. Other variables, such as PGPASSWORD, are taken from this command.`,
     examples: ['rdb db:measure:restart', 'rdb db:measure:restart users_prod --timeout 1m'],
     run: async (node, flags: LeaveFlags & ViewFlags, database: string | undefined) => {
       const last = await lastStart(node.dataDir, context.env)

@@ -42,10 +42,11 @@ export function configureStart(command: Command, context: CliContext): void {
   addStartOptions(command)
   addHelpAll(command)
   addHelp(command, {
-    notes: `Without a name, a data folder or a port, the node chooses them so that several can run on one host. rdb logs prints its log, and rdb stop ends it.\n\nEvery option can also be set by an environment variable (REEDBASE_LISTEN, …) or in a configuration file: that of --config, or reedbase.yaml in the data folder. Flags override variables, which override the file. docs/OPTIONS.md describes them all. The log goes to node.log in the data folder and, without --background, to stdout. Errors that prevent the start go to stderr.`,
+    notes: `Without a name, a data folder or a port, the node chooses them so that several can run on one host. rdb logs prints its log, and rdb stop ends it.\n\nIn a PostgreSQL URL, servers=all lists a primary and its replicas, and roles=server lets clients log in with their own PostgreSQL roles and passwords. They connect to the address of --postgres-listen.\n\nEvery option can also be set by an environment variable (REEDBASE_LISTEN, …) or in a configuration file: that of --config, or reedbase.yaml in the data folder. Flags override variables, which override the file. docs/OPTIONS.md describes them all. The log goes to node.log in the data folder and, without --background, to stdout. Errors that prevent the start go to stderr.`,
     examples: [
       'rdb start ./data',
       'rdb start ./data --background',
+      "rdb start --db 'users=postgres://mesh@pg1,pg2/users?servers=all&roles=server'",
       'rdb start --name remote1 --listen 0.0.0.0:7400 --seed 10.0.0.1:7400 --db users_prod=/srv/users.duckdb,role=primary',
       'rdb start --join local --follow sales',
       'rdb start --config reedbase.yaml',
