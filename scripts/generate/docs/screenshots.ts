@@ -184,7 +184,8 @@ const further: readonly Picture[] = [
   { name: 'all-sign-in', nodes: -1, width: 1280, height: 800, scheme: 'light' },
 ]
 
-const cpuSummary = 'CPU is 93.2 %, above 90 %. Look at the busiest queries, or add a copy.'
+const cpuSummary =
+  'The CPU usage of node lyon-1 is 93.2 %, above 90 %. Look at the busiest queries, or add a copy.'
 
 const { values } = parseArgs({
   options: {
@@ -353,7 +354,7 @@ function alertsOf(now: number, last: string): AlertView[] {
       value: 231,
       threshold: 200,
       unit: 'ms',
-      summary: `Round trip (p99) of ${last} is 231 ms, above 200 ms. Check the network to that node.`,
+      summary: `The round trip (p99) to node ${last} is 231 ms, above 200 ms. Check the network to that node.`,
       sinceWallMs: now - 95_000,
       firedAtWallMs: null,
     }),
@@ -363,7 +364,7 @@ function alertsOf(now: number, last: string): AlertView[] {
       value: 34,
       threshold: 50,
       unit: 'percent',
-      summary: 'Share of queries that are forwarded is no longer above 50 %.',
+      summary: 'The share of forwarded queries on node lyon-1 is no longer above 50 %.',
       sinceWallMs: now - 1_900_000,
       firedAtWallMs: now - 1_300_000,
       resolvedAtWallMs: now - 700_000,

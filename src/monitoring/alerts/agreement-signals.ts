@@ -39,7 +39,10 @@ function leaderSignal({ coordination, etcd }: AgreementStatus): Signal {
   if (etcd || coordination?.leader !== null) return { rule, value: 0 }
   const { down, failing, restored } = namesByState(coordination)
   const causes = [
-    down.length > 0 && `${listOfNames(down)} of its voters ${down.length > 1 ? 'are' : 'is'} down`,
+    down.length > 0 &&
+      (down.length > 1
+        ? `its voters ${listOfNames(down)} are down`
+        : `its voter ${listOfNames(down)} is down`),
     failing.length > 0 && `the disk fails on ${listOfNames(failing)}`,
     restored.length > 0 && `${listOfNames(restored)} cannot vote with a restored or damaged log`,
   ].filter((cause) => cause !== false)

@@ -14,7 +14,7 @@ export function clientSignals(
       subject: database,
       node,
       value: longestMs,
-      detail: `${clients} waiting`,
+      detail: clients === 1 ? '1 client is waiting' : `${clients} clients are waiting`,
     })),
     ...pauses.map(({ database }): Signal => ({
       rule: 'databasePaused',

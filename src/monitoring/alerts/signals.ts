@@ -190,7 +190,7 @@ export class AlertSignals implements NodeListener {
       rule: 'measurementErrors',
       node: culprit ?? name,
       value: sharePercent(measurements, ({ isLost }) => isLost),
-      detail: culprit === null ? '' : `most of them to ${culprit}`,
+      detail: culprit === null ? '' : `${name} sent them, mostly to ${culprit}`,
     }
   }
 
@@ -216,7 +216,7 @@ export class AlertSignals implements NodeListener {
             ? ''
             : partition.away === 0
               ? 'all lost members have just come back'
-              : `${partition.away} ${partition.away === 1 ? 'member is' : 'members are'} missing${away.length === 0 ? '' : ` (${among}${listOfNames(away)})`}, ${partition.reachable} are reachable`,
+              : `${partition.away} ${partition.away === 1 ? 'member is' : 'members are'} missing${away.length === 0 ? '' : ` (${among}${listOfNames(away)})`}, ${partition.reachable} ${partition.reachable === 1 ? 'is' : 'are'} reachable`,
       },
       {
         rule: 'disk',
@@ -268,11 +268,12 @@ export class AlertSignals implements NodeListener {
       .sort((one, other) => one - other)
     const median = aheadMs[Math.floor(aheadMs.length / 2)]
     if (median === undefined) return { rule: 'clock', value: 0 }
+    const peers = aheadMs.length === 1 ? 'its only peer' : `most of its ${aheadMs.length} peers`
     return {
       rule: 'clock',
       node: this.#inspection.name,
       value: Math.abs(median),
-      detail: `the local clock is ${Math.round(Math.abs(median) / 100) / 10} s ${median > 0 ? 'ahead of' : 'behind'} those of most of ${aheadMs.length} peers`,
+      detail: `its clock is ${median > 0 ? 'ahead of' : 'behind'} ${peers}`,
     }
   }
 }

@@ -62,7 +62,7 @@ it('names the table that differs, and the nodes, until the files are equal again
   await read(one)
   await until('the alert to be resolved', async () => (await alertAt(one)) === undefined)
   await until('the log line', async () =>
-    (await one.log()).includes('alert resolved: Difference between the copies of numbers'),
+    (await one.log()).includes('alert resolved: The copies of numbers no longer differ'),
   )
   await until('two to see equal copies', async () => (await differencesAt(two)).length === 0)
 })

@@ -5,5 +5,5 @@ import type { QuorumCount } from './core/quorum.ts'
 export function lostQuorumText({ reachable, known, needed }: QuorumCount): string {
   return reachable >= needed
     ? 'enough members have just come back, so the quorum returns in a moment'
-    : `${reachable} of ${known} members are reachable, ${needed} are needed`
+    : `${reachable} of ${known} members ${reachable === 1 ? 'is' : 'are'} reachable, ${needed} are needed`
 }

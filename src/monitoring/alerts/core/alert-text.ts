@@ -2,6 +2,9 @@
 import type { Alert } from './alert-book.ts'
 import { ALERT_RULES } from './rules.ts'
 
+/** Only alerts about the whole mesh lack a node, and their wording uses none. */
+const UNNAMED = '(unknown)'
+
 /** Says what is wrong, on which node, and what to do; for a resolved alert, what has ended. */
 export function summaryOf(alert: Alert): string {
   const text =
@@ -22,11 +25,12 @@ export function conditionOf({
   threshold,
   detail,
 }: Pick<Alert, 'rule' | 'subject' | 'node' | 'value' | 'threshold' | 'detail'>): string {
-  const { title, unit, fired } = ALERT_RULES[rule]
-  const more = detail === '' ? '' : `: ${detail}`
-  const what = fired?.(subject) ?? `${title}${of(subject || (unit === 'state' ? null : node))}`
-  const figures = unit === 'state' ? '' : comparison({ value, threshold }, unit)
-  return `${what}${figures}${more}`
+  const spec = ALERT_RULES[rule]
+  // Some details are messages of errors, which end with their own full stop.
+  const more = detail === '' ? '' : `: ${detail.replace(/\.$/, '')}`
+  if (spec.unit === 'state') return `${spec.fired(subject, node ?? UNNAMED)}${more}`
+  const figures = comparison({ value, threshold }, spec.unit)
+  return `${spec.measure(subject, node ?? UNNAMED)}${figures}${more}`
 }
 
 /** The value may have fallen below the threshold before the alert is resolved. */
@@ -41,17 +45,14 @@ function comparison(
 }
 
 function describeEnd({ rule, subject, node, threshold }: Alert): string {
-  const { title, unit, resolved } = ALERT_RULES[rule]
-  if (resolved !== undefined) return `${resolved(subject)}.`
-  return unit === 'state'
-    ? `${title}${of(subject)} is over.`
-    : `${title}${of(subject || node)} is no longer above ${figure(threshold, unit)}.`
-}
-
-function of(name: string | null): string {
-  return name === null || name === '' ? '' : ` of ${name}`
+  const spec = ALERT_RULES[rule]
+  if (spec.unit === 'state') return `${spec.resolved(subject, node ?? UNNAMED)}.`
+  const limit = figure(threshold, spec.unit)
+  return `${spec.measure(subject, node ?? UNNAMED)} is no longer above ${limit}.`
 }
 
 function figure(value: number, unit: 'percent' | 'ms'): string {
-  return `${Number(value.toPrecision(3))}${unit === 'percent' ? ' %' : ' ms'}`
+  const rounded = (exact: number): number => Number(exact.toPrecision(3))
+  if (unit === 'percent') return `${rounded(value)} %`
+  return value < 1_000 ? `${rounded(value)} ms` : `${rounded(value / 1_000)} s`
 }

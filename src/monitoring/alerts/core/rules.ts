@@ -3,29 +3,40 @@ import type { OptionRange } from '../../../base/options/core/ranges.ts'
 
 export type AlertSeverity = 'warning' | 'critical'
 
-interface RuleSpec {
+interface RuleSettings {
   /**
    * `node`: each node checks itself and its own network paths. `mesh`: every member sees the same,
    * so one of them pages for all.
    */
   readonly scope: 'node' | 'mesh'
   readonly severity: AlertSeverity
-  /** Unit of the values; `state` for a condition that is true or false. */
-  readonly unit: 'percent' | 'ms' | 'state'
   /** Threshold; values above it start the condition. */
   readonly above: number
   /** Share of the threshold by which a value must fall below it to end the condition. */
   readonly marginRatio: number
   /** Minimum duration before the alert fires. */
   readonly forMs: number
-  readonly title: string
-  /**
-   * Custom summaries without the full stop, for rules whose title does not make a good sentence.
-   */
-  readonly fired?: (subject: string) => string
-  readonly resolved?: (subject: string) => string
   readonly remedy: string
 }
+
+/** Words for a summary, from the watched object and the name of the node. No full stop ends them. */
+type Wording = (subject: string, node: string) => string
+
+/** A rule that compares a figure with its threshold. */
+interface MeasureRule extends RuleSettings {
+  readonly unit: 'percent' | 'ms'
+  /** Names the figure, so that "is 97 %" can follow. */
+  readonly measure: Wording
+}
+
+/** A rule about a condition that is true or false. */
+interface StateRule extends RuleSettings {
+  readonly unit: 'state'
+  readonly fired: Wording
+  readonly resolved: Wording
+}
+
+type RuleSpec = MeasureRule | StateRule
 
 const minuteMs = 60_000
 
@@ -51,7 +62,7 @@ const SPECS = {
     above: 90,
     marginRatio: 0.05,
     forMs: 5 * minuteMs,
-    title: 'CPU',
+    measure: (_, node) => `The CPU usage of node ${node}`,
     remedy:
       'Look at the busiest queries (SELECT * FROM queries in the database reedbase), lower the CPU threshold so that more reads run on other nodes, or add a copy.',
   },
@@ -62,9 +73,9 @@ const SPECS = {
     above: 95,
     marginRatio: 0.02,
     forMs: minuteMs,
-    title: 'Memory',
+    measure: (_, node) => `The memory usage of node ${node}`,
     remedy:
-      'Lower the memory limits of the databases on this node, or move one of them: the host is about to kill processes.',
+      'Lower the memory limits of the databases on that node, or move one of them: the host is about to kill processes.',
   },
   forwardRate: {
     scope: 'node',
@@ -73,9 +84,9 @@ const SPECS = {
     above: 50,
     marginRatio: 0.1,
     forMs: 10 * minuteMs,
-    title: 'Share of queries that are forwarded',
+    measure: (_, node) => `The share of forwarded queries on node ${node}`,
     remedy:
-      'Most queries run on other nodes, because this one is overloaded or its copy is unfit. See which: rdb status.',
+      'The node is overloaded, or its copy cannot answer them. See why on that node: rdb status.',
   },
   peerLatency: {
     scope: 'node',
@@ -84,7 +95,7 @@ const SPECS = {
     above: 200,
     marginRatio: 0.1,
     forMs: 10 * minuteMs,
-    title: 'Round trip (p99)',
+    measure: (peer) => `The round trip (p99) to node ${peer}`,
     remedy: 'Check the network to that node: rdb reachability --mesh.',
   },
   decisionTime: {
@@ -94,8 +105,8 @@ const SPECS = {
     above: 1,
     marginRatio: 0.1,
     forMs: 5 * minuteMs,
-    title: 'Time of a routing decision (p99)',
-    remedy: 'The process lacks CPU or knows very many copies. Check the event loop delay.',
+    measure: (_, node) => `The time (p99) that node ${node} needs to route a query`,
+    remedy: 'The process lacks CPU, or chooses among very many copies. Check its host: rdb doctor.',
   },
   measurementErrors: {
     scope: 'node',
@@ -104,9 +115,8 @@ const SPECS = {
     above: 20,
     marginRatio: 0.1,
     forMs: 5 * minuteMs,
-    title: 'Failed measurements',
-    remedy:
-      'Pings and datagrams go unanswered. See to which nodes: rdb reachability. Check this host: rdb doctor.',
+    measure: (_, node) => `The share of unanswered pings to or from node ${node}`,
+    remedy: 'See which nodes do not answer: rdb reachability. Check the host: rdb doctor.',
   },
   quorum: {
     scope: 'mesh',
@@ -115,7 +125,8 @@ const SPECS = {
     above: 0,
     marginRatio: 0,
     forMs: 0,
-    title: 'Quorum lost',
+    fired: () => 'The mesh has lost its quorum',
+    resolved: () => 'The mesh has a quorum again',
     remedy: 'Too few members are reachable. See which are missing: rdb members.',
   },
   partition: {
@@ -125,7 +136,8 @@ const SPECS = {
     above: 0,
     marginRatio: 0,
     forMs: 0,
-    title: 'Partition',
+    fired: () => 'The mesh is partitioned',
+    resolved: () => 'The mesh is no longer partitioned',
     remedy:
       'Many members were lost at once. Check the network between the sites; the mesh then heals by itself.',
   },
@@ -136,9 +148,16 @@ const SPECS = {
     above: 0,
     marginRatio: 0,
     forMs: 0,
-    title: 'Disk',
+    fired: (database, node) =>
+      database === ''
+        ? `Node ${node} cannot write its history`
+        : `The disk of ${database} on node ${node} is full`,
+    resolved: (database, node) =>
+      database === ''
+        ? `Node ${node} writes its history again`
+        : `The disk of ${database} on node ${node} has room again`,
     remedy:
-      'The history in the data folder cannot be written. Free disk space or make the folder writable; the node keeps running without it.',
+      'Free disk space, or make the data folder writable. The node keeps running without a history.',
   },
   clock: {
     scope: 'node',
@@ -147,8 +166,8 @@ const SPECS = {
     above: 2_000,
     marginRatio: 0.25,
     forMs: minuteMs,
-    title: 'Clock skew',
-    remedy: 'The clock of this host differs from most others. Check its time service.',
+    measure: (_, node) => `The clock skew of node ${node}`,
+    remedy: 'Check the time service of that host.',
   },
   primaries: {
     scope: 'mesh',
@@ -157,7 +176,8 @@ const SPECS = {
     above: 0,
     marginRatio: 0,
     forMs: 0,
-    title: 'Second primary',
+    fired: (database) => `${database} has more than one primary or source`,
+    resolved: (database) => `${database} no longer has more than one primary or source`,
     remedy: 'Programs may write to the wrong one. See what to do: rdb doctor.',
   },
   copies: {
@@ -167,26 +187,24 @@ const SPECS = {
     above: 0,
     marginRatio: 0,
     forMs: 10 * minuteMs,
-    title: 'Difference between the copies',
+    fired: (database) => `The copies of ${database} differ`,
+    resolved: (database) => `The copies of ${database} no longer differ`,
     remedy: 'Copy the right data to the other nodes.',
   },
   memberFailed: {
     ...OUTAGE,
-    title: 'Failed member',
     fired: (node) => `${node} has failed`,
     resolved: (node) => `${node} is back, or was removed`,
     remedy: 'It answers again, and is readmitted when its probation ends.',
   },
   noReadyCopy: {
     ...OUTAGE,
-    title: 'No ready copy',
     fired: (database) => `No node can answer queries on ${database}`,
     resolved: (database) => `Queries on ${database} are answered again`,
     remedy: 'Start one of its nodes again, or serve a copy on another one.',
   },
   noPrimary: {
     ...OUTAGE,
-    title: 'No primary',
     fired: (database) => `${database} has no primary and takes no writes`,
     resolved: (database) => `${database} has a primary again`,
     remedy: 'Start the primary again, or promote a replica. Reads go on.',
@@ -194,14 +212,12 @@ const SPECS = {
   lastCopy: {
     ...OUTAGE,
     severity: 'warning',
-    title: 'One copy left',
     fired: (database) => `${database} has one copy left`,
     resolved: (database) => `${database} no longer depends on one copy`,
-    remedy: 'Bring the others back before this one fails, too.',
+    remedy: 'Bring the other copies back before the last one fails, too.',
   },
   noLeader: {
     ...OUTAGE,
-    title: 'No agreement',
     fired: () => 'The nodes cannot agree',
     resolved: () => 'The nodes can agree again',
     remedy: 'See which voters or etcd servers are down: rdb coordination:status.',
@@ -209,7 +225,6 @@ const SPECS = {
   leasesRefused: {
     ...OUTAGE,
     scope: 'node',
-    title: 'Refused leases',
     fired: () => 'Leases are refused',
     resolved: () => 'Leases are given again',
     remedy: 'Raise the fencing tokens, which is safe at any time: rdb coordination:raise-tokens.',
@@ -217,7 +232,6 @@ const SPECS = {
   writesRefused: {
     ...OUTAGE,
     scope: 'node',
-    title: 'Refused writes',
     fired: (database) => `The primary of ${database} takes no writes`,
     resolved: (database) => `The primary of ${database} no longer refuses writes`,
     remedy: 'See why on its node: rdb doctor.',
@@ -227,7 +241,6 @@ const SPECS = {
     scope: 'mesh',
     /** Longer than a reboot, and than the replacement by another member. */
     forMs: 5 * minuteMs,
-    title: 'Missing voter',
     fired: (node) => `The coordination group lacks the vote of ${node}`,
     resolved: (node) => `${node} votes again, or is no longer a voter`,
     remedy: 'Free or repair its disk. It then votes again by itself.',
@@ -237,14 +250,12 @@ const SPECS = {
     scope: 'mesh',
     /** Longer than a reboot that installs updates. */
     forMs: 15 * minuteMs,
-    title: 'Stopped member',
     fired: (node) => `${node} was stopped and has not returned`,
     resolved: (node) => `${node} is back, or was removed`,
     remedy: 'Start it again, or remove it if it is gone for good.',
   },
   coordinationGroups: {
     ...OUTAGE,
-    title: 'Several coordination groups',
     fired: () => 'The nodes of this mesh agree through different groups',
     resolved: () => 'All nodes of this mesh agree through the same group again',
     remedy:
@@ -253,7 +264,6 @@ const SPECS = {
   sharedIdentity: {
     ...OUTAGE,
     forMs: 0,
-    title: 'Shared identity',
     fired: (node) => `Two processes use the identity of ${node}`,
     resolved: (node) => `Only one process uses the identity of ${node}`,
     remedy:
@@ -266,9 +276,8 @@ const SPECS = {
     above: 0,
     marginRatio: 0,
     forMs: 0,
-    title: 'Certificate',
-    fired: (path) => `The certificate ${path} must be renewed`,
-    resolved: (path) => `The certificate ${path} was renewed`,
+    fired: (path, node) => `The certificate ${path} on node ${node} must be renewed`,
+    resolved: (path, node) => `The certificate ${path} on node ${node} was renewed`,
     remedy: 'Renew it, then let the node load it: clients refuse an expired one.',
   },
   followerStuck: {
@@ -278,9 +287,8 @@ const SPECS = {
     above: 0,
     marginRatio: 0,
     forMs: minuteMs,
-    title: 'Stuck follower',
-    fired: (database) => `A follower of ${database} is stuck`,
-    resolved: (database) => `The follower of ${database} is no longer stuck`,
+    fired: (database, node) => `The follower of ${database} on node ${node} is stuck`,
+    resolved: (database, node) => `The follower of ${database} on node ${node} is no longer stuck`,
     remedy: 'See why on its node: rdb doctor.',
   },
   followerLag: {
@@ -290,14 +298,13 @@ const SPECS = {
     above: minuteMs,
     marginRatio: 0.25,
     forMs: 5 * minuteMs,
-    title: 'Lag of the follower',
+    measure: (database, node) => `The lag of the follower of ${database} on node ${node}`,
     remedy:
-      'Changes come faster than they arrive here. Raise the bandwidth of the follower, or check its disk and the network to its source.',
+      'The source changes faster than the follower can fetch. Raise the bandwidth of the follower, or check its disk and the network to its source.',
   },
   serverDown: {
     ...OUTAGE,
     scope: 'node',
-    title: 'Listed server down',
     fired: (server) => `The server of ${server} is down`,
     resolved: (server) => `The server of ${server} is back, or is no longer listed`,
     remedy: 'Start the server, or take it out of the URL.',
@@ -309,7 +316,7 @@ const SPECS = {
     above: minuteMs,
     marginRatio: 0.25,
     forMs: 5 * minuteMs,
-    title: 'Lag of the replica',
+    measure: (server) => `The lag of the replica of ${server}`,
     remedy:
       'Other servers carry its reads. Check pg_stat_replication at the primary, and the disk and the long queries of the replica.',
   },
@@ -317,14 +324,12 @@ const SPECS = {
     ...OUTAGE,
     scope: 'node',
     forMs: minuteMs,
-    title: 'Transaction in doubt',
     fired: (database) => `${database} holds a transaction in doubt`,
     resolved: (database) => `${database} no longer holds a transaction in doubt`,
     remedy: 'It keeps its locks. See what it waits for: rdb transactions.',
   },
   noSuccessor: {
     ...RISK,
-    title: 'No successor',
     fired: (database) => `Nobody would take over the writes of ${database} now`,
     resolved: (database) => `The writes of ${database} no longer lack a successor`,
     remedy:
@@ -332,7 +337,6 @@ const SPECS = {
   },
   takeoverRefused: {
     ...RISK,
-    title: 'Refused takeover',
     fired: (database) => `The settings failover and sync of ${database} are refused`,
     resolved: (database) => `The settings failover and sync of ${database} are no longer refused`,
     remedy:
@@ -341,23 +345,20 @@ const SPECS = {
   unmerged: {
     ...RISK,
     forMs: 0,
-    title: 'Unmerged commits',
     fired: (database) => `A takeover of ${database} has left commits behind`,
     resolved: (database) => `The unmerged files of ${database} are gone`,
     remedy: 'Compare each file with the database, and delete it when you are done.',
   },
   archiveBehind: {
     ...RISK,
-    title: 'Archive behind',
     fired: (database) => `The archive of ${database} is behind or fails`,
     resolved: (database) => `The archive of ${database} is current again`,
     remedy: 'Check the bucket or folder, and the AWS_* variables of the primary.',
   },
   longLog: {
     ...RISK,
-    title: 'Long log',
-    fired: (database) => `No checkpoint shortens the log of ${database}`,
-    resolved: (database) => `The log of ${database} is short again`,
+    fired: (database) => `No checkpoint shortens the write-ahead log of ${database}`,
+    resolved: (database) => `The write-ahead log of ${database} is short again`,
     remedy:
       'End its long transactions and queries. If there are none, look at the log of the node.',
   },
@@ -368,7 +369,7 @@ const SPECS = {
     marginRatio: 0.5,
     /** Shorter than the 30 s after which a client's wait fails. */
     forMs: 15_000,
-    title: 'Wait for a connection',
+    measure: (database, node) => `The longest wait for a connection to ${database} on node ${node}`,
     remedy:
       'See who holds the connections in the tables clients and pools of the database reedbase. End long transactions, or allow more connections.',
   },
@@ -376,7 +377,6 @@ const SPECS = {
     ...RISK,
     scope: 'mesh',
     forMs: 5 * minuteMs,
-    title: 'Paused database',
     fired: (database) => `${database} is paused, and its clients wait`,
     resolved: (database) => `${database} is resumed`,
     remedy: 'Resume it if the maintenance is over.',

@@ -35,24 +35,26 @@ describe('Alerts', () => {
     expect((await changes.next()).value).toMatchObject({
       rule: 'cpu',
       state: 'firing',
-      summary: expect.stringMatching(/^CPU of self is 97 %, above 90 %\. Look at/),
+      summary: expect.stringMatching(/^The CPU usage of node self is 97 %, above 90 %\. Look at/),
     })
     readFor(20, 11_000)
     expect(alerts.list()).toMatchObject([
       {
         state: 'firing',
-        summary: expect.stringMatching(/^CPU of self was above 90 % and is [0-9.]+ %\. Look at/),
+        summary: expect.stringMatching(
+          /^The CPU usage of node self was above 90 % and is [0-9.]+ %\. Look at/,
+        ),
       },
     ])
     readFor(20, minuteMs)
     expect((await changes.next()).value).toMatchObject({
       rule: 'cpu',
       state: 'resolved',
-      summary: 'CPU of self is no longer above 90 %.',
+      summary: 'The CPU usage of node self is no longer above 90 %.',
     })
     expect(log.lines.map((line) => line.slice(0, 40))).toEqual([
-      'error alert fired: CPU of self is 97 %, ',
-      'info alert resolved: CPU of self is no l',
+      'error alert fired: The CPU usage of node',
+      'info alert resolved: The CPU usage of no',
     ])
     await alerts.stop()
     expect((await changes.next()).done).toBe(true)
@@ -84,7 +86,7 @@ describe('Alerts', () => {
         state: 'firing',
         severity: 'critical',
         summary: expect.stringMatching(
-          /^Second primary of w: w1 and w2 take writes, and their data drift apart\. .*rdb doctor/,
+          /^w has more than one primary or source: w1 and w2 take writes, and their data drift apart\. .*rdb doctor/,
         ),
       },
     ])
@@ -115,7 +117,7 @@ describe('Alerts', () => {
         value: null,
         threshold: null,
         summary: expect.stringMatching(
-          /^Quorum lost: 2 of 5 members are reachable, 3 are needed\. /,
+          /^The mesh has lost its quorum: 2 of 5 members are reachable, 3 are needed\. /,
         ),
       },
     ])
@@ -131,7 +133,7 @@ describe('Alerts', () => {
       }),
     )
     expect(alerts.list()).toMatchObject([
-      { rule: 'quorum', state: 'resolved', summary: 'Quorum lost is over.' },
+      { rule: 'quorum', state: 'resolved', summary: 'The mesh has a quorum again.' },
     ])
     await alerts.stop()
   })
@@ -152,14 +154,14 @@ describe('Alerts', () => {
         state: 'firing',
         severity: 'warning',
         summary: expect.stringMatching(
-          /^Difference between the copies of users: orders has other rows or columns on far than on near, and 1 more table differs\. .*rdb db:tables users/,
+          /^The copies of users differ: orders has other rows or columns on far than on near, and 1 more table differs\. .*rdb db:tables users/,
         ) as string,
       },
     ])
     figures.differences = []
     clock.advance(minuteMs)
     expect(alerts.list()).toMatchObject([
-      { state: 'resolved', summary: 'Difference between the copies of users is over.' },
+      { state: 'resolved', summary: 'The copies of users no longer differ.' },
     ])
     await alerts.stop()
   })
@@ -175,7 +177,7 @@ describe('Alerts', () => {
       {
         subject: 'far',
         state: 'firing',
-        summary: expect.stringContaining('Round trip (p99) of far is 900 ms'),
+        summary: expect.stringContaining('The round trip (p99) to node far is 900 ms'),
       },
     ])
     figures.peers = []
@@ -227,7 +229,7 @@ describe('Alerts', () => {
       {
         isDrill: true,
         state: 'firing',
-        summary: expect.stringMatching(/^Fire drill: CPU of self is 99 %/) as string,
+        summary: expect.stringMatching(/^Fire drill: The CPU usage of node self is 99 %/) as string,
       },
     ])
     reading(95)

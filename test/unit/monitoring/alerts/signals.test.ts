@@ -101,7 +101,7 @@ describe('AlertSignals', () => {
     for (let i = 0; i < 15; i++)
       listeners.notify((listener) => listener.handleRtt?.('a', 1, 'ping'))
     for (let i = 0; i < 15; i++) listeners.notify((listener) => listener.handleLost?.('b', 'ping'))
-    expect(read()).toMatchObject({ measurementErrors: [50, 'most of them to b'] })
+    expect(read()).toMatchObject({ measurementErrors: [50, 'self sent them, mostly to b'] })
     figures.peers = [{ name: 'b', p99Ms: null, state: 'failed' }]
     expect(read()).toMatchObject({ measurementErrors: null })
   })
@@ -142,7 +142,7 @@ describe('AlertSignals', () => {
     expect(read()).toMatchObject({ noLeader: 0 })
     figures.coordination = { ...group, leader: null }
     expect(read()).toMatchObject({
-      noLeader: [1, 'the coordination group has no leader, and b of its voters is down'],
+      noLeader: [1, 'the coordination group has no leader, and its voter b is down'],
     })
   })
 
@@ -164,7 +164,7 @@ describe('AlertSignals', () => {
     expect(read()).toMatchObject({ clock: [35, expect.stringContaining('ahead of')] })
     figures.offsetsMs = [-5_000, -4_000, 10]
     expect(read()).toMatchObject({
-      clock: [4_000, 'the local clock is 4 s behind those of most of 3 peers'],
+      clock: [4_000, 'its clock is behind most of its 3 peers'],
     })
   })
 })
