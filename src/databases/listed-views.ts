@@ -113,7 +113,7 @@ export class ListedViews {
     if (load !== null && this.#deps.latency.health.isOverloaded(load, name))
       return {
         reason: `its host is overloaded: ${peerLoadText(load, this.#deps.latency.health.thresholds(name))}`,
-        nextStep: `See why reads stay there: rdb db:nodes ${name}.`,
+        nextStep: 'Take load off that host, or add a replica that can take its reads.',
       }
     if (peer.member.state !== 'suspect') return null
     return {

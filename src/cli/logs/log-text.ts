@@ -39,8 +39,14 @@ export function entryText({ msg, event, err, nextStep }: Fields): string {
   const text = memberText(fieldsOf(event)) ?? String(msg)
   const { message } = fieldsOf(err)
   const cause = typeof message === 'string' && !text.includes(message) ? ` (${message})` : ''
-  const next = typeof nextStep === 'string' && !text.includes(nextStep) ? ` Next: ${nextStep}` : ''
-  return `${text}${cause}${next}`
+  const said = `${text}${cause}`
+  if (typeof nextStep !== 'string' || text.includes(nextStep)) return said
+  return withNextStep(said, nextStep)
+}
+
+/** Ends the message with a full stop if it lacks one, and adds the next step. */
+export function withNextStep(message: string, nextStep: string): string {
+  return `${message}${/[.!?…]$/.test(message) ? '' : '.'} Next: ${nextStep}`
 }
 
 /** Leaves out who reported and confirmed an event, and when. Null keeps the logged message. */

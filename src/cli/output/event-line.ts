@@ -2,6 +2,7 @@
 import { eventText } from '../../monitoring/events/event-text.ts'
 import type { EventView, LogLineLevel, MonitorLine } from '../../monitoring/events/views.ts'
 import type { Style, TextOutput } from '../context.ts'
+import { withNextStep } from '../logs/log-text.ts'
 import { counted, formatTime } from './format.ts'
 
 const eventStyles: Readonly<Record<EventView['type'], Style>> = {
@@ -89,10 +90,11 @@ function logLine(
     typeof err === 'object' && err !== null && 'message' in err && typeof err.message === 'string'
       ? `: ${err.message}`
       : ''
-  const next = typeof nextStep === 'string' ? ` Next: ${nextStep}` : ''
+  const said = `${message}${cause}`
+  const text = typeof nextStep === 'string' ? withNextStep(said, nextStep) : said
   const shown =
     level === 'debug' && Object.keys(details).length > 0
       ? ` ${style('dim', JSON.stringify(details))}`
       : ''
-  return `${formatTime(atWallMs)} ${style(levelStyles[level], level.padEnd(labelWidth))} ${message}${cause}${next}${shown}`
+  return `${formatTime(atWallMs)} ${style(levelStyles[level], level.padEnd(labelWidth))} ${text}${shown}`
 }

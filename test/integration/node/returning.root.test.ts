@@ -189,7 +189,7 @@ describe.skipIf(!canIsolate)('after a clean stop', () => {
     expect(members).toMatch(/holder.*left/)
     expect(members).not.toContain('visitor')
     expect(doctor).toMatch(/holder was stopped and has not returned.*answer queries on shop/s)
-    expect(restart).toContain('holder was stopped, and now runs')
+    expect(restart).toContain('holder was not running, and now runs')
     expect(removal).toContain('holder is removed')
     expect(views).toContain('reedbase_')
     expect(views?.match(/.*holder.*/g)).toBeNull()

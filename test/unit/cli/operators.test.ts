@@ -68,7 +68,7 @@ describe('monitor', () => {
       code: 0,
       stdout: [
         '12:00:10.000 info             db1 listens',
-        '12:00:10.005 warn             seed a:1 is not reachable: refused Next: Start it.',
+        '12:00:10.005 warn             seed a:1 is not reachable: refused. Next: Start it.',
         '12:00:10.006 debug            ping failed: no answer {"peerId":"x"}',
         '12:00:10.007 quorum-lost      sees 1 of 3',
         '… 1,200 lines dropped because this terminal reads too slowly\n',

@@ -118,6 +118,6 @@ export async function startStopped(
   await context.stdout.write(
     json === true
       ? jsonText({ name, pid, version, build, dataDir, tookMs })
-      : `${name} was stopped, and now runs in the background (process ${pid}, log ${dataDir}/${nodeLogName}).\n`,
+      : `${name} was not running, and now runs in the background (process ${pid}, log ${dataDir}/${nodeLogName}).\n`,
   )
 }

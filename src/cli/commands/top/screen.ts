@@ -238,7 +238,7 @@ function replicaLine({ replicaReads }: TopSnapshot): Span[] {
   return [
     { text: `Reads at replicas: ${formatPercent(ratio === null ? null : 100 * ratio)} ` },
     { text: bars.join('').trimStart(), style: 'cyan' },
-    { text: stay === null ? '' : `  Others: ${visible(stay.reason)}` },
+    { text: stay === null ? '' : `  The rest stayed because ${visible(stay.reason)}` },
   ]
 }
 

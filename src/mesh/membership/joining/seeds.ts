@@ -12,6 +12,7 @@
 import { background } from '../../../base/background.ts'
 import { jittered } from '../../../base/core/random.ts'
 import type { Timer } from '../../../base/time/clock.ts'
+import { JoinWarnings } from './join-warnings.ts'
 import type { AbsentMember, KnownMembers } from './known-members.ts'
 import { addressTarget, type JoinTarget } from './target.ts'
 import { type Contact, hasHostName, type Manner, Visits, type VisitsDeps } from './visits.ts'
@@ -39,6 +40,7 @@ export class Seeds {
   readonly #deps: SeedsDeps
   readonly #stop = new AbortController()
   readonly #visits: Visits
+  readonly #warnings: JoinWarnings
   readonly #seeds: Contact[] = []
   /** The visits under way, by their first addresses. A slow one holds up no other. */
   readonly #running = new Set<string>()
@@ -53,7 +55,8 @@ export class Seeds {
 
   constructor(deps: SeedsDeps) {
     this.#deps = deps
-    this.#visits = new Visits(deps, this.#stop.signal)
+    this.#warnings = new JoinWarnings(deps.log, deps.clock)
+    this.#visits = new Visits(deps, this.#stop.signal, this.#warnings)
     for (const address of deps.seeds) this.add(addressTarget(address))
     if (deps.target !== null) this.add(deps.target)
   }
@@ -106,7 +109,7 @@ export class Seeds {
     const backoffMs = FIRST_RETRY_MS * 2 ** Math.min(16, this.#loneRounds)
     this.#armRound(Math.min(longestMs, isAlone ? backoffMs : ROUND_MS))
     const isStarting = isAlone && backoffMs < longestMs
-    // Every other round warns, which makes one warning in `retryMsMax`.
+    // Every other round may warn, so a new problem shows within `retryMsMax`.
     const warns = isStarting || this.#loneRounds % 2 === 1
     const absent = this.#takeAbsent(isAlone, ABSENT_AT_ONCE[isStarting ? 'starting' : 'later'])
     const visits = [
@@ -146,11 +149,11 @@ export class Seeds {
 
   /** It is no fault that the peers of a node without seeds have gone. */
   #warnIfAlone(remembered: number): void {
-    const { log, aliveCount } = this.#deps
+    const { aliveCount } = this.#deps
     const isExpected = !this.hasOthers && (remembered === 0 || this.#hadPeers)
     if (this.#stop.signal.aborted || aliveCount() > 0 || isExpected) return
     const seeds = this.#otherSeeds.flatMap(({ addresses }) => addresses)
-    log.warn(
+    this.#warnings.warn(
       { seeds, remembered, failedRounds: this.#loneRounds },
       `no ${this.hasOthers ? 'seed' : 'remembered member'} answered; this node runs alone and retries`,
     )
@@ -177,6 +180,7 @@ export class Seeds {
   #checkAlone(): void {
     if (this.#deps.aliveCount() > 0) {
       this.#hadPeers = true
+      this.#warnings.reset()
       return
     }
     // The node has just lost its last peer.

@@ -13,6 +13,7 @@ import { type HostPort, readHostPort, writeHostPort } from '../../../base/option
 import type { Clock } from '../../../base/time/clock.ts'
 import { familyOf } from '../../transport/libp2p/connections/address.ts'
 import { isDnsaddr } from '../../transport/libp2p/connections/named-addresses.ts'
+import type { JoinWarnings } from './join-warnings.ts'
 import type { KnownMembers } from './known-members.ts'
 
 /** Addresses of one name dialled at once. */
@@ -65,11 +66,13 @@ interface Occupant {
 export class Visits {
   readonly #deps: VisitsDeps
   readonly #signal: AbortSignal
+  readonly #warnings: JoinWarnings
   readonly #occupants = new RecentMap<string, Occupant>(ADDRESSES_MAX)
   readonly counters = { doorsTried: 0, doorsAnswered: 0 }
 
-  constructor(deps: VisitsDeps, signal: AbortSignal) {
+  constructor(deps: VisitsDeps, signal: AbortSignal, warnings: JoinWarnings) {
     this.#deps = deps
+    this.#warnings = warnings
     this.#signal = signal
   }
 
@@ -182,7 +185,8 @@ export class Visits {
     if (this.#signal.aborted) return
     const { log, aliveCount } = this.#deps
     const needsPerson = kind === 'seed' || fields.code === 'ERR_CLUSTER_KEY'
-    log[needsPerson && warns && aliveCount() === 0 ? 'warn' : 'debug'](fields, message)
+    if (needsPerson && warns && aliveCount() === 0) this.#warnings.warn(fields, message)
+    else log.debug(fields, message)
   }
 }
 

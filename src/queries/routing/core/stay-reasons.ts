@@ -1,12 +1,12 @@
 /** Why a read ran at the primary or at the local copy, and what would let it move. */
 export const STAY_REASONS = {
   'has-room': {
-    reason: 'the server had room, or it was its turn',
+    reason: 'the server was not busy, or the strategy chose it',
     nextStep: 'Nothing is wrong: reads move when that helps.',
   },
   'no-other-copy': {
     reason: 'no other copy was healthy and had room',
-    nextStep: 'Add a replica, or mend those that rdb db:nodes shows as unhealthy.',
+    nextStep: 'Add a replica, or repair the copies that are unhealthy.',
   },
   'replica-behind': {
     reason: 'a replica lacked commits that the read had to see',

@@ -29,7 +29,7 @@ describe('rdb logs', () => {
     [event('member-failed', 'long', 'probe'), 'two failed: it does not answer'],
     [event('member-failed', 'new reason', 'new'), 'two failed: new reason'],
     [event('later-type', 'reason'), 'text'],
-    [{ err: { message: 'no space' }, nextStep: 'Free some.' }, 'text (no space) Next: Free some.'],
+    [{ err: { message: 'no space' }, nextStep: 'Free some.' }, 'text (no space). Next: Free some.'],
     [{ msg: 'a\u001b[2J\nb\u009b', event: null }, String.raw`a\u001b[2J\nb\u009b`],
   ])('prints %j in one line, or whole with --json', async (fields, text) => {
     fs.writeFileSync(path, line(fields))

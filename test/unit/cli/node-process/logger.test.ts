@@ -57,7 +57,7 @@ describe('the log', () => {
     { format: 'auto', isTerminal: true },
   ] as const)('is sentences with %j', async (options) => {
     expect(await logged(options)).toMatch(
-      /^\[\d\d:\d\d:\d\d\.\d{3}\] WARN: seed a:1 is not reachable Next: Start it\.\n$/,
+      /^\[\d\d:\d\d:\d\d\.\d{3}\] WARN: seed a:1 is not reachable\. Next: Start it\.\n$/,
     )
   })
 

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { readsText } from '../../../../src/cli/output/reads-text.ts'
 import { ReadShares } from '../../../../src/queries/routing/read-shares.ts'
@@ -85,3 +86,11 @@ it('bounds servers and databases, and lets new ones replace idle ones', () => {
   expect(shares.recent('new')?.total).toBe(1)
   expect(shares.totals()[0]?.servers.size).toBe(65)
 })
+
+it.each(['queries/routing/core/stay-reasons.ts', 'databases/listed-views.ts'])(
+  'rdb db:nodes prints the advice in %s, so it must name another step',
+  (file) => {
+    const source = readFileSync(new URL(`../../../../src/${file}`, import.meta.url), 'utf8')
+    expect(source).not.toMatch(/nextStep:.*db:nodes/)
+  },
+)

@@ -368,6 +368,6 @@ it('shows the share of reads at replicas over time, and the main reason of the o
   const replicaReads = { ratio: 0.75, stay, stepMs: 15_000, ratios: [null, 0, null, 1] }
   const sample = { atWallMs: noonMs, atMs: 0, status: { ...status, replicaReads }, members: [] }
   expect(snapshotText(toSnapshot(sample, null), [], { ...plain, columns: () => 80 })).toContain(
-    'Reads at replicas: 75% ▁ █  Others: a hint named the place',
+    'Reads at replicas: 75% ▁ █  The rest stayed because a hint named the place',
   )
 })

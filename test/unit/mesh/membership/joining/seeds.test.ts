@@ -118,15 +118,30 @@ describe('a node that joins', () => {
 })
 
 describe('a node that is alone', () => {
-  it('retries with growing pauses of under 20 s, and warns every other time', async () => {
-    const { seeds, dialledAtMs, pass, log } = setUp({ seeds: ['s1'] })
+  it('retries with growing pauses of under 20 s', async () => {
+    const { seeds, dialledAtMs, pass } = setUp({ seeds: ['s1'] })
     await seeds.join()
     await pass(300_000)
     const pauses = dialledAtMs.slice(1).map((atMs, index) => atMs - (dialledAtMs[index] ?? 0))
     expect(pauses[0]).toBeLessThan(1_300)
     expect(Math.max(...pauses)).toBeLessThan(20_000)
     expect(dialledAtMs.length).toBeLessThan(30)
-    expect(log.lines.filter((line) => /^warn no seed/.test(line)).length).toBeLessThan(17)
+  })
+
+  it('warns once in ten minutes, and at once when it is alone again', async () => {
+    const { seeds, pass, log, world } = setUp({ seeds: ['s1'] })
+    const warnings = (): number => log.lines.filter((line) => line.startsWith('warn')).length
+    await seeds.join()
+    await pass(590_000)
+    // One warning names the seed, and one says that the node runs alone.
+    expect(warnings()).toBe(2)
+    await pass(100_000)
+    expect(warnings()).toBe(4)
+    world.alive = 1
+    await pass(30_000)
+    world.alive = 0
+    await pass(10_000)
+    expect(warnings()).toBe(6)
   })
 
   it('dials at most eight remembered members at a time, and all in turn', async () => {
