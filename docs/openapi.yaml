@@ -1525,6 +1525,8 @@ components:
                 {
                   name: { type: string },
                   role: { type: string },
+                  isReadOnly:
+                    { type: boolean, description: A folder or file that follows no primary. },
                   engine: { type: string },
                   ready: { type: boolean },
                   lagMs: { type: [number, 'null'] },
@@ -1736,6 +1738,8 @@ components:
                 node: { type: string },
                 isLocal: { type: boolean },
                 role: { type: string },
+                isReadOnly:
+                  { type: boolean, description: A folder or file that follows no primary. },
                 engine: { type: string },
                 ready: { type: boolean },
                 lagMs: { type: number, description: Absent for a primary and if unknown. },
@@ -2037,6 +2041,9 @@ components:
         rows: { type: integer }
         engineMs: { type: [number, 'null'] }
         outcome: { enum: [ok, error, cancelled] }
+        isInternal:
+          type: boolean
+          description: The node made the query for itself, such as a look-up of columns.
         isDeclined:
           type: boolean
           description: The error is a refusal to start the query of a peer, which may try elsewhere.
@@ -2276,6 +2283,11 @@ components:
                         {
                           name: { type: string },
                           role: { type: string },
+                          isReadOnly:
+                            {
+                              type: boolean,
+                              description: A folder or file that follows no primary.,
+                            },
                           differsFrom:
                             {
                               type: array,

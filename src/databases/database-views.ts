@@ -19,7 +19,12 @@ import {
 import type { Database } from './database.ts'
 import type { Databases } from './databases.ts'
 import { ListedViews } from './listed-views.ts'
-import { isWaitingPrimary, copyRoleOf } from './replication/core/offered-role.ts'
+import {
+  copyRoleOf,
+  databasesWithPrimary,
+  isReadOnlyCopy,
+  isWaitingPrimary,
+} from './replication/core/offered-role.ts'
 import { replicaOf } from './replication/open-replication.ts'
 import { ABOUT_VOTERS, refusalOf } from './replication/takeover/options.ts'
 import type { CopyWatch } from './replication/watch/open-watch.ts'
@@ -115,6 +120,7 @@ export class DatabaseViews {
     const offers = [self, ...serving].flatMap(({ peerId, databases: offered }) =>
       offered.map((offer) => ({ peerId, ...offer })),
     )
+    const withPrimary = this.#databasesWithPrimary()
     const groups = Map.groupBy(offers, ({ name }) => name)
     for (const { name, listed } of databases.all())
       if (listed.length > 0 && !groups.has(name)) groups.set(name, [])
@@ -128,7 +134,7 @@ export class DatabaseViews {
           path: paths.find((known) => known.name === name)?.path ?? null,
           copies: [
             ...servers.map(listedCopy),
-            ...others.map((offer) => this.#copyView(database, offer)),
+            ...others.map((offer) => this.#copyView(database, offer, withPrimary)),
           ],
           ...(replaced.size > 0 && { peersBesideServers: [...replaced] }),
           differences: this.#differencesOf(database),
@@ -146,8 +152,9 @@ export class DatabaseViews {
   localCopies(): LocalCopyView[] {
     const { databases, membership } = this.#deps
     const { peerId: self } = membership.members.self.record
+    const withPrimary = this.#databasesWithPrimary()
     return databases.served().flatMap((database) => {
-      const { name, local } = database
+      const { name, local, offer } = database
       if (local === null) return []
       const { role, ready, engine } = local
       const isRefused = database.refusedPrimaries().some(({ peerId }) => peerId === self)
@@ -162,9 +169,10 @@ export class DatabaseViews {
       return {
         name,
         role,
+        ...(offer !== null && isReadOnlyCopy(offer, withPrimary) && { isReadOnly: true as const }),
         engine: engine.kind,
         ready,
-        lagMs: shownLagMs(database.offer, local.lagMs),
+        lagMs: shownLagMs(offer, local.lagMs),
         problem,
         ...(writeProblem !== null && { writeProblem }),
         ...(longLogBytes !== null && { longLogBytes }),
@@ -191,9 +199,16 @@ export class DatabaseViews {
     })
   }
 
+  #databasesWithPrimary(): Set<string> {
+    const { members } = this.#deps.membership
+    const others = members.members().map(({ signed }) => signed.record)
+    return databasesWithPrimary([members.self.record, ...others])
+  }
+
   #copyView(
     database: Database,
     offer: DatabaseOffer & { readonly peerId: string },
+    withPrimary: ReadonlySet<string>,
   ): DatabaseCopyView {
     const { peerId, role, engine } = offer
     const { membership, load } = this.#deps
@@ -207,6 +222,7 @@ export class DatabaseViews {
       node: membership.nameOf(peerId),
       isLocal,
       role,
+      ...(isReadOnlyCopy(offer, withPrimary) && { isReadOnly: true }),
       engine,
       ready: database.copyAt(peerId)?.ready === true,
       ...cancelsOf(offer),

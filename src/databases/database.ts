@@ -351,6 +351,14 @@ export class Database {
     return this.cluster === null ? this.#writer.inUse : null
   }
 
+  /** Whether the primary in use announces that role. The source of a folder does not. */
+  get hasWritableSource(): boolean {
+    const peerId = this.primary?.peerId
+    if (peerId === undefined) return false
+    const offer = peerId === this.#deps.self.peerId ? this.offer : this.#atPeer(peerId).offer
+    return offer?.role === 'primary'
+  }
+
   /** The shortest recent round trip to the primary; 0 if it is not known. */
   get roundTripMs(): number {
     return (this.listedPrimary ?? this.copyAt(this.primary?.peerId ?? ''))?.roundTripMs ?? 0

@@ -114,6 +114,8 @@ export type VerificationProgress =
 export interface LocalCopyView {
   readonly name: string
   readonly role: string
+  /** True for a folder or a DuckDB file that follows no primary; otherwise absent. */
+  readonly isReadOnly?: true
   readonly engine: string
   readonly ready: boolean
   /** See `NodeView.lagMs`. */
@@ -188,6 +190,8 @@ export interface DatabaseCopyView extends Pick<NodeView, 'isListed' | 'beside' |
   readonly node: string
   readonly isLocal: boolean
   readonly role: string
+  /** True for a folder or a DuckDB file that follows no primary; otherwise absent. */
+  readonly isReadOnly?: true
   readonly engine: string
   readonly ready: boolean
   /** See `NodeView.lagMs`. Absent for a primary, and if unknown. */

@@ -63,6 +63,8 @@ export interface LiveMemberView {
     readonly name: string
     /** `primary`, `replica`, or `former primary` for one that has not learnt of a takeover. */
     readonly role: string
+    /** True for a folder or a DuckDB file that follows no primary; otherwise absent. */
+    readonly isReadOnly?: true
     /** Nodes whose copies differ from this one; absent when there are none. */
     readonly differsFrom?: readonly string[]
   }>

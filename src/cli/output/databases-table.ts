@@ -3,7 +3,7 @@ import type { TextOutput } from '../context.ts'
 import { visible } from './display-width.ts'
 import { counted } from './format.ts'
 import { withPeer } from './servers-text.ts'
-import { copyKind } from './state-text.ts'
+import { roleWord } from './state-text.ts'
 import { drawTable } from './table.ts'
 
 const differencesShown = 3
@@ -12,10 +12,10 @@ const differencesShown = 3
 export function databasesTable(databases: readonly DatabaseView[], output: TextOutput): string {
   if (databases.length === 0) return 'No node of the mesh serves a database.\n'
   const rows = databases.flatMap(({ name, path, copies }) =>
-    copies.map(({ node, isLocal, isListed, beside, role, engine, ready }, index) => [
+    copies.map(({ node, isLocal, isListed, beside, engine, ready, ...copy }, index) => [
       index === 0 ? name : '',
       isLocal ? `${node} (local)` : withPeer(node, beside),
-      copies.length === 1 ? copyKind({ role, engine }) : role,
+      roleWord(copy),
       engine,
       ready ? output.style('green', 'yes') : output.style('yellow', 'no'),
       isLocal || (isListed === true && index === 0) ? (path ?? '–') : '–',

@@ -4,6 +4,7 @@ import type { MemberState } from '../../mesh/membership/core/types.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { Style, TextOutput } from '../context.ts'
 import { isLoadReason } from '../../mesh/load/core/overload-text.ts'
+import type { LocalCopyView } from '../../databases/views.ts'
 import { shownRole } from '../../databases/writer/rival-primaries.ts'
 
 export const stateStyles: Readonly<Record<MemberState, Style>> = {
@@ -52,18 +53,9 @@ export function withRole({
   return role === 'primary' ? `${name} (${citus ?? role})` : name
 }
 
-/** A file or folder that follows no other copy is no replica: it only refuses writes. */
-export function copyKind({
-  role,
-  engine,
-  replication,
-}: {
-  readonly role: string
-  readonly engine: string
-  readonly replication?: { readonly part: string } | undefined
-}): string {
-  const followsNothing = engine === 'duckdb' && replication?.part !== 'follower'
-  return role === 'replica' && followsNothing ? 'read-only' : role
+/** The word for a copy's role. The dashboard uses the same words (state/role-word.ts). */
+export function roleWord({ role, isReadOnly }: Pick<LocalCopyView, 'role' | 'isReadOnly'>): string {
+  return isReadOnly === true ? 'read-only' : role
 }
 
 /** Lists the databases of a member, and marks its primaries and former primaries. */

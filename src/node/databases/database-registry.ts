@@ -452,6 +452,9 @@ export class DatabaseRegistry {
           : {
               path: this.#pathOf(name),
               role: engine.role,
+              ...(copies.some(({ isLocal, isReadOnly }) => isLocal && isReadOnly) && {
+                isReadOnly: true,
+              }),
               engine: engine.kind,
               ready: engine.isReady(),
               ...(servers.length > 0 && { servers }),

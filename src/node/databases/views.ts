@@ -78,6 +78,8 @@ export interface RegistryView {
   readonly database: {
     readonly path: string
     readonly role: string
+    /** True for a folder or a DuckDB file that follows no primary; otherwise absent. */
+    readonly isReadOnly?: true
     readonly engine: string
     readonly ready: boolean
     /** The servers of a URL with `servers=all`; otherwise absent. */

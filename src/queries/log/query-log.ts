@@ -293,7 +293,7 @@ class WatchedQuery implements QueryWatch {
   record(id: number): QueryRecord {
     const { outcome, code, engineMs, durationMs, wasDeclined } = this.#end as QueryEnd
     const { mode, self, nameOf } = this.#deps
-    const { database, sql, visited } = this.request
+    const { database, sql, clientSql = sql, isStep, isOfNode, visited } = this.request
     const [entry] = visited
     const route = this.#route
     const isHere = this.#firstAnswerMs !== null && route === null
@@ -303,13 +303,17 @@ class WatchedQuery implements QueryWatch {
         ? { peerId: this.#askedLast, name: nameOf(this.#askedLast) }
         : null
     const rows = this.#rows
+    const isSlow = this.#deps.isSlow(database, { waitedMs: durationMs - this.#pausedMs, rows })
+    // The client notices a step that fails or is slow, so that one is recorded as its statement.
+    const isInternal = (isStep === true || isOfNode === true) && outcome === 'ok' && !isSlow
     const record: QueryRecord = {
       id,
       startedWallMs: this.#startedWallMs,
       durationMs,
       firstAnswerMs: this.#firstAnswerMs,
       database,
-      sql: mode === 'full' ? recordedSql(sql) : '',
+      sql: mode === 'full' ? recordedSql(isInternal ? sql : clientSql) : '',
+      ...(isInternal && { isInternal }),
       access: this.#access,
       priority: this.#priority,
       sentBy: entry === undefined ? null : nameOf(entry),
@@ -326,7 +330,7 @@ class WatchedQuery implements QueryWatch {
       outcome,
       code,
       traceId: this.span?.traceId ?? null,
-      isSlow: this.#deps.isSlow(database, { waitedMs: durationMs - this.#pausedMs, rows }),
+      isSlow,
     }
     if (wasDeclined) return { ...record, ...this.#caller, isDeclined: true }
     return this.#caller === null ? record : { ...record, ...this.#caller }

@@ -6,7 +6,8 @@ import type { QueryRecord, StatementGroupView } from './views.ts'
 export function statementGroups(records: readonly QueryRecord[]): StatementGroupView[] {
   const shapes = new Map<string, Shape>()
   const groups = new Map<string, StatementGroupView>()
-  for (const { sql, durationMs, decision, outcome, sentBy, isDeclined } of records) {
+  for (const { sql, durationMs, decision, outcome, sentBy, isDeclined, isInternal } of records) {
+    if (isInternal === true) continue
     const shape = shapes.get(sql) ?? shapeOf(sql)
     shapes.set(sql, shape)
     const group = groups.get(shape.key)

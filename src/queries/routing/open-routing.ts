@@ -108,9 +108,9 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
         },
         isReplica: (name, peerId) => {
           const database = deps.databases.get(name)
-          return database.hasOtherCopies && database.primary !== null
-            ? !database.kindAt(peerId).isPrimary
-            : null
+          if (!database.hasOtherCopies || database.primary === null) return null
+          const { engineKind, isPrimary } = database.kindAt(peerId)
+          return engineKind === 'duckdb' && !database.hasWritableSource ? null : !isPrimary
         },
       }),
       admission,

@@ -70,6 +70,10 @@ export interface QueryRequest {
   readonly connection?: object
   /** The node asks this for itself, so it is no read of a client. It does not leave the node. */
   readonly isOfNode?: true
+  /** The statement of the PostgreSQL client that caused this query. It does not leave the node. */
+  readonly clientSql?: string | undefined
+  /** The query only prepares or completes `clientSql`. It does not leave the node. */
+  readonly isStep?: boolean
   /** Called when the server finds that the statement writes, although it looks like a read. */
   readonly onWrite?: () => void
   /**

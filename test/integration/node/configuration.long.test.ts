@@ -181,7 +181,7 @@ describe('a running node', () => {
   it('adds a database that all nodes can query', async () => {
     expect(await rdb('db:register', 'orders', join(mesh.folder, 'orders'))).toMatchObject({
       code: 0,
-      stdout: expect.stringContaining('back1 serves orders (replica, duckdb)') as string,
+      stdout: expect.stringContaining('back1 serves orders (read-only, duckdb)') as string,
     })
     await until('front1 to know of orders', async () =>
       (await servedBy(other, 'orders')).includes('back1'),

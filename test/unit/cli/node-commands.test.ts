@@ -559,7 +559,14 @@ describe('status', () => {
     listen: { tcpMultiaddrs: ['/ip4/127.0.0.1/tcp/7400'], udp: '127.0.0.1:7400' },
     databases: [
       { name: 'users', role: 'primary', engine: 'duckdb', ready: true, lagMs: null },
-      { name: 'orders', role: 'replica', engine: 'duckdb', ready: false, lagMs: null },
+      {
+        name: 'orders',
+        role: 'replica',
+        isReadOnly: true,
+        engine: 'duckdb',
+        ready: false,
+        lagMs: null,
+      },
     ],
     load: { cpuPercent: 85, memoryPercent: 40, inFlight: 1, overloaded: true, drill: false },
     members: { joining: 0, alive: 3, suspect: 0, failed: 1, left: 0 },

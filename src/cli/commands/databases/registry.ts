@@ -17,6 +17,7 @@ import type { CliContext, TextOutput } from '../../context.ts'
 import { changeDatabaseEverywhere, refuseWithEverywhere } from '../settings/everywhere.ts'
 import { thresholdFlag } from '../../flag-values.ts'
 import { counted } from '../../output/format.ts'
+import { roleWord } from '../../output/state-text.ts'
 import { warnOfUrl } from '../../output/start-warnings.ts'
 import { changedSettingExitCode, changedSettingText } from '../settings/settings-text.ts'
 import { archiveUrl } from '../../../databases/archive/options.ts'
@@ -267,13 +268,13 @@ function entryOf(path: string, flags: RegisterFlags, cwd: string): DatabaseEntry
 
 function registeredText({ name, node, database, otherNodes }: RegistryView): string {
   if (database === null) return `${name} is registered.\n`
-  const { role, engine, ready, path } = database
+  const { engine, ready, path } = database
   const others = otherNodes.length === 0 ? '' : `Also served by ${otherNodes.join(', ')}.\n`
   const servers = database.servers?.map(
     (server) => `${server.address} (${server.ready ? server.role : 'no answer'})`,
   )
   if (servers !== undefined) return `${node} serves ${name} from ${servers.join(', ')}.\n${others}`
-  return `${node} serves ${name} (${role}, ${engine}${ready ? '' : ', not ready yet'}) from ${maskPasswords(path)}.\n${others}`
+  return `${node} serves ${name} (${roleWord(database)}, ${engine}${ready ? '' : ', not ready yet'}) from ${maskPasswords(path)}.\n${others}`
 }
 
 export function unregisteredText({ name, node, otherNodes, ended }: RegistryView): string {

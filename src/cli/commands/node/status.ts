@@ -17,7 +17,7 @@ import { probationText } from '../../output/probation-text.ts'
 import { lostQuorumText } from '../../../mesh/membership/partitions/count-text.ts'
 import { activityText } from '../../output/replication-text.ts'
 import { listedDatabases, serverProblems } from '../../output/servers-text.ts'
-import { copyKind, drillMark } from '../../output/state-text.ts'
+import { drillMark, roleWord } from '../../output/state-text.ts'
 import { drawFields } from '../../output/table.ts'
 import { recoveryNote } from '../../../mesh/load/core/overload-text.ts'
 import { archiveText } from '../../../databases/archive/archive-text.ts'
@@ -49,7 +49,7 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     const { engine, ready, lagMs, replication } = database
     const lag = typeof lagMs === 'number' ? `, ${formatDuration(lagMs)} behind` : ''
     const activity = replication ? `, ${activityText(replication)}` : ''
-    return `${database.name} (${copyKind(database)}, ${engine}${ready ? '' : ', not ready'}${activity}${lag})`
+    return `${database.name} (${roleWord(database)}, ${engine}${ready ? '' : ', not ready'}${activity}${lag})`
   })
   databases.push(...listedDatabases(status.listedServers))
   const copies = status.databases.map((copy) => ({

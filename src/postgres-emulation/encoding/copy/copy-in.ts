@@ -204,7 +204,7 @@ export class CopyIn {
     const parameter = this.#batch.take()
     await this.#checkNested(parameter, lines)
     try {
-      const { batches } = await this.#run(sql, [parameter])
+      const { batches } = await this.#run(sql, [parameter], { carriesRows: true })
       await readToEnd(batches)
     } catch (error) {
       if (!(error instanceof MeshError)) throw error

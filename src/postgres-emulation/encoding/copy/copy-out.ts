@@ -55,7 +55,7 @@ export async function openCopyOut(
     )
     const lines = mayBeRenamed ? null : lineQuery(sql, fields, format)
     if (lines !== null) {
-      const response = await run(lines, [])
+      const response = await run(lines, [], { carriesRows: true })
       return new CopyOut(fields.length, false, response, engineLines(response, fields, format))
     }
   }
@@ -64,7 +64,7 @@ export async function openCopyOut(
     isBinary && source.kind === 'table'
       ? await declaredJsonb(sql, source.path, run)
       : session.areJsonb
-  const response = await run(sql, [])
+  const response = await run(sql, [], { carriesRows: true })
   const encoder = new RowEncoder(response, [isBinary ? 1 : 0], { ...session, areJsonb })
   const names = encoder.columns.map(({ name }) => name)
   const writer = isBinary ? new TupleWriter(encoder) : nodeLines(encoder, names, format)

@@ -13,7 +13,7 @@ export function* copy(state: SessionState, statement: CopyStatement, sql: string
   yield* state.block.enter('COPY', statement.direction === 'in')
   const rows = yield* statement.direction === 'out'
     ? copyOut(state, statement, sql)
-    : copyIn(state, statement)
+    : copyIn(state, statement, sql)
   state.out.commandComplete(`COPY ${rows}`)
 }
 
@@ -39,14 +39,14 @@ function* copyOut(state: SessionState, statement: CopyStatement, sql: string): S
   return rows
 }
 
-function* copyIn(state: SessionState, statement: CopyStatement): Steps<number> {
+function* copyIn(state: SessionState, statement: CopyStatement, sql: string): Steps<number> {
   // Use a transaction, so that either all rows are copied or none.
   const isOwn = state.block.isNone
   if (isOwn) {
     state.block.beginImplicit()
     yield* state.block.enter('COPY', true)
   }
-  const { columnCount, isBinary } = yield* perform({ kind: 'copy-in', statement })
+  const { columnCount, isBinary } = yield* perform({ kind: 'copy-in', statement, sql })
   state.out.copyResponse('G', isBinary, columnCount)
   const pieces: Buffer[] = []
   let bytes = 0

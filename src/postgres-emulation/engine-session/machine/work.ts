@@ -64,7 +64,7 @@ export type Work =
       readonly statement: CopyStatement
       readonly sql: string
     }
-  | { readonly kind: 'copy-in'; readonly statement: CopyStatement }
+  | { readonly kind: 'copy-in'; readonly statement: CopyStatement; readonly sql: string }
   | { readonly kind: 'copy-push'; readonly data: Buffer }
   | { readonly kind: 'copy-end' }
   /** Begins an engine transaction, which holds all queries until `commit` or `rollback`. */

@@ -55,6 +55,8 @@ interface RunOptions {
   readonly describes?: boolean
   /** The client's text with the hints, if the statement was derived from it. */
   readonly hinted?: string
+  /** The query only prepares or completes the client's statement. */
+  readonly isStep?: boolean
   /** Replaces `statement_timeout`. */
   readonly timeoutMs?: number | undefined
 }
@@ -78,7 +80,8 @@ export class MeshWork {
   #running = new AbortController()
   /** Takes the data of COPY FROM STDIN. */
   #incoming: CopyIn | null = null
-  readonly #ask: RunQuery = (sql, parameters) => this.#run(sql, parameters)
+  readonly #ask: RunQuery = (sql, parameters, options) =>
+    this.#run(sql, parameters, { isStep: options?.carriesRows !== true })
 
   readonly #isBusy: () => boolean
 
@@ -100,7 +103,7 @@ export class MeshWork {
       lock: (lock) => this.#locks.lockTables(lock, this.#nextSignal()),
       isInTransaction: () => this.#transaction !== null,
       unlock: (lock) => this.#locks.unlock([lock]),
-      run: async (sql) => await textRows(await this.#run(sql, [])),
+      run: async (sql) => await textRows(await this.#run(sql, [], { isStep: true })),
     })
     const session: CatalogSession = {
       user: login.user,
@@ -127,6 +130,7 @@ export class MeshWork {
 
   /** @throws MeshError, SessionError */
   async perform(work: Work): Promise<unknown> {
+    this.#requests.statement.handleWork(work)
     switch (work.kind) {
       case 'describe':
         return await this.#temporary.withSchema(work.sql, (sql) => this.#describe({ ...work, sql }))
@@ -337,7 +341,7 @@ export class MeshWork {
     })
     this.#cursors.add(cursor, timeout?.limit(opened) ?? opened)
     if (plan.afterwards !== undefined)
-      await readToEnd((await this.#run(plan.afterwards, [])).batches)
+      await readToEnd((await this.#run(plan.afterwards, [], { isStep: true })).batches)
     const { route } = response
     const warnings = [
       ...this.#settings.warningsOf(plan.warnings),
@@ -373,10 +377,12 @@ export class MeshWork {
   ): Promise<WorkResults['copy-out']> {
     const { inspection, login } = this.#deps
     const isDuckDb = inspection.engineOf(login.database)?.kind === 'duckdb'
-    const run: RunQuery = (sql) =>
-      plan === null
-        ? this.#run(sql, [], { hinted })
-        : this.#runPlan(sql, { ...plan, sql }, [], this.#signal, { hinted })
+    const run: RunQuery = (sql, _parameters, given) => {
+      const options = { hinted, isStep: given?.carriesRows !== true }
+      return plan === null
+        ? this.#run(sql, [], options)
+        : this.#runPlan(sql, { ...plan, sql }, [], this.#signal, options)
+    }
     const source =
       plan === null ? statement.source : ({ kind: 'query', sql: plan.sql, offset: 0 } as const)
     const session = { ...this.#formats, isDuckDb, areJsonb: plan?.typed?.areJsonb }
@@ -434,12 +440,14 @@ export class MeshWork {
    */
   async #change(statement: SchemaStatement, sql: string): Promise<readonly string[] | null> {
     if (!(await this.#isDuckDb())) return null
+    this.#requests.statement.handleSchemaChange()
     if (this.#transaction !== null) return (await this.#schema?.change(statement, false)) ?? null
     return await untilNoConflict(
       this.#deps.inspection.clock,
       this.#signal,
       this.#settings,
       async (isRepeated) => {
+        this.#requests.statement.handleSchemaChange()
         // Translating a statement changes its text.
         const anew = isRepeated ? (await this.#planner.plan(sql)).change : undefined
         return await this.#changeAlone(anew ?? statement)
@@ -555,7 +563,7 @@ export class MeshWork {
     plan: StatementPlan,
     values: readonly QueryValue[],
     signal: AbortSignal,
-    { describes = false, hinted = sql, timeoutMs }: RunOptions = {},
+    { describes = false, isStep = false, hinted = sql, timeoutMs }: RunOptions = {},
   ): Promise<QueryResponse> {
     if (this.#locks.hasLocks) await this.#locks.confirm(signal)
     const verb = firstWord(sql, 'duckdb')
@@ -574,7 +582,12 @@ export class MeshWork {
       const strict = this.#settings.strictHintOf(hinted)
       const dispatch = (mark: string): Promise<QueryResponse> => {
         const request = this.#requests.create(ask(text + mark), parameters, timeoutMs)
-        return this.#dispatch(describes ? ofNode(request) : request, hints, strict, signal)
+        return this.#dispatch(
+          describes ? ofNode(request) : { ...request, isStep },
+          hints,
+          strict,
+          signal,
+        )
       }
       return await (this.#schema?.send(dispatch) ?? dispatch(''))
     } catch (error) {

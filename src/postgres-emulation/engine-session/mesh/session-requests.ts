@@ -13,10 +13,12 @@ import type { QueryRequest } from '../../../query-protocol/wire/types.ts'
 import type { EmulationDeps } from '../../inspection.ts'
 import type { SessionSettings } from '../../../postgres-protocol/settings/session-settings.ts'
 import { engineZone } from '../../engine-zone.ts'
+import { ClientStatement } from './client-statement.ts'
 
 const SESSION = 'own'
 
 export class SessionRequests {
+  readonly statement = new ClientStatement()
   readonly #deps: EmulationDeps
   readonly #settings: SessionSettings
   readonly #positions = new SessionPositions()
@@ -101,6 +103,7 @@ export class SessionRequests {
     const dividesIntegers = this.#settings.get('reedbase.dialect') !== 'duckdb'
     return {
       ...request,
+      ...this.statement.originOf(sql),
       connection: this,
       dividesIntegers,
       lockTimeoutMs: this.#settings.lockTimeoutMs ?? undefined,

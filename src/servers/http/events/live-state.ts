@@ -1,6 +1,10 @@
 /** The mesh as the dashboard shows it. However many clients watch, it is computed once a second. */
 import { Ring } from '../../../base/core/ring.ts'
 import { differencesOf } from '../../../databases/copies/difference-views.ts'
+import {
+  databasesWithPrimary,
+  isReadOnlyCopy,
+} from '../../../databases/replication/core/offered-role.ts'
 import { shownRole } from '../../../databases/writer/rival-primaries.ts'
 import type { HttpInspection, RestartProgress } from '../inspection.ts'
 import type { RttView } from '../../../mesh/latency/views.ts'
@@ -97,6 +101,7 @@ export class LiveState {
       isExpected(member) ? member : { ...member, state: 'left' },
     )
     const found = differences()
+    const withPrimary = databasesWithPrimary(all.map(({ record }) => record))
     const {
       partition,
       quorum,
@@ -129,7 +134,9 @@ export class LiveState {
     return {
       atWallMs: Math.round(clock.wallMs()),
       from: peerId,
-      members: all.map((member) => liveMember(member, all, found, votes.get(member.record.peerId))),
+      members: all.map((member) =>
+        liveMember(member, all, found, withPrimary, votes.get(member.record.peerId)),
+      ),
       ...(servers.length > 0 && { servers }),
       distances: this.#distances(nowMs, all),
       rates: { ...this.#rates.view(nowMs), ...shareOf(replicaReads), ...(stay && { stay }) },
@@ -198,6 +205,7 @@ function liveMember(
   { record, name, local, state, stateSinceWallMs, status, latency, load }: MemberView,
   members: readonly MemberView[],
   differences: readonly TableDifferenceView[],
+  withPrimary: ReadonlySet<string>,
   vote: Vote = {},
 ): LiveMemberView {
   return {
@@ -219,7 +227,12 @@ function liveMember(
       const { name: database } = offer
       const role = shownRole(offer, { state }, members)
       const { nodes } = differencesOf(name, database, differences)
-      return { name: database, role, ...(nodes.length === 0 ? {} : { differsFrom: nodes }) }
+      return {
+        name: database,
+        role,
+        ...(isReadOnlyCopy(offer, withPrimary) && { isReadOnly: true as const }),
+        ...(nodes.length === 0 ? {} : { differsFrom: nodes }),
+      }
     }),
   }
 }

@@ -1,6 +1,7 @@
 /** Filters and sorts the members for the table of nodes. */
 import type { LiveMemberView } from '../../../live-views.ts'
 import { CONDITIONS, conditionOf } from './condition.ts'
+import { roleWord } from './role-word.ts'
 
 export type Column =
   'name' | 'condition' | 'latencyMs' | 'cpuPercent' | 'memoryPercent' | 'inFlight' | 'place'
@@ -68,7 +69,7 @@ function searchText(member: LiveMemberView): string {
     place,
     conditionOf(member),
     overloaded ? 'overloaded' : '',
-    ...databases.flatMap((database) => [database.name, database.role]),
+    ...databases.flatMap((database) => [database.name, roleWord(database)]),
   ]
     .join(' ')
     .toLowerCase()

@@ -1,5 +1,6 @@
 /** Formats figures and names for people. Unknown values are a dash. */
 import type { LiveMemberView } from '../../../live-views.ts'
+import { roleWord } from '../state/role-word.ts'
 
 export const UNKNOWN = '–'
 
@@ -96,9 +97,10 @@ export function formatPlace(place: string): string {
 export function formatDatabases({ databases }: Pick<LiveMemberView, 'databases'>): string {
   if (databases.length > 3) return formatCount(databases.length, 'database')
   return databases
-    .map(({ name, role, differsFrom = [] }) => {
+    .map((copy) => {
+      const { name, differsFrom = [] } = copy
       const others = differsFrom.length > 2 ? `${differsFrom.length} nodes` : differsFrom.join(', ')
-      return `${name} (${role}${others === '' ? '' : `, differs from ${others}`})`
+      return `${name} (${roleWord(copy)}${others === '' ? '' : `, differs from ${others}`})`
     })
     .join(', ')
 }

@@ -13,6 +13,7 @@ import { ForecastPart } from './forecast-part.ts'
 import { ReadsPart } from './reads-part.ts'
 import { element, emptyNote, setText } from '../elements.ts'
 import { formatBytes, formatMs, formatPercent, formatRate, UNKNOWN } from '../format.ts'
+import { roleWord } from '../../state/role-word.ts'
 
 export class DatabasePage {
   readonly #name = element('h2', { tabindex: '-1' })
@@ -175,7 +176,8 @@ function copyRow(
     readonly copy: DatabaseCopyView | undefined
   },
 ): RowOfTexts {
-  const role = member.databases.find(({ name }) => name === database)?.role ?? ''
+  const offered = member.databases.find(({ name }) => name === database)
+  const role = offered === undefined ? '' : roleWord(offered)
   const isGone = member.state === 'failed' || member.state === 'left'
   return {
     key: member.peerId,

@@ -21,6 +21,7 @@ import {
   UNKNOWN,
 } from '../format.ts'
 import { routePhrase, statementTitle } from '../summaries.ts'
+import { roleWord } from '../../state/role-word.ts'
 
 const nearestShown = 4
 const eventsShown = 20
@@ -141,14 +142,15 @@ export class NodePage {
       views.map(({ name, copies }) => [name, copies.find((copy) => copy.peerId === peerId)]),
     )
     this.#databases.draw(
-      databases.map(({ name, role, differsFrom = [] }) => {
+      databases.map((offered) => {
+        const { name, differsFrom = [] } = offered
         const copy = isUp(member) ? copies.get(name) : { ready: false, lagMs: null }
         return {
           key: name,
           href: hrefOf({ page: 'database', name, query: '' }),
           cells: [
             name,
-            role,
+            roleWord(offered),
             copy === undefined ? UNKNOWN : copy.ready ? 'yes' : 'no',
             formatMs(copy?.lagMs ?? null),
             known?.record.databases.find((offer) => offer.name === name)?.engine ?? UNKNOWN,
