@@ -55,7 +55,7 @@ it('names the table that differs, and the nodes, until the files are equal again
   expect(await until('the alert', () => alertAt(one))).toMatchObject({
     subject: 'numbers',
     severity: 'warning',
-    summary: expect.stringContaining('of numbers: primes has other rows') as string,
+    summary: expect.stringContaining('of numbers differ: primes has other rows') as string,
   })
 
   await replace(one, 'n,prime\n1,2\n2,4\n')

@@ -19,7 +19,7 @@ interface RuleSettings {
   readonly remedy: string
 }
 
-/** Words for a summary, from the watched object and the name of the node. No full stop ends them. */
+/** Words for a summary, without a full stop, from the watched object and the name of its node. */
 type Wording = (subject: string, node: string) => string
 
 /** A rule that compares a figure with its threshold. */
