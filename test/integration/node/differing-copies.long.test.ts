@@ -55,14 +55,14 @@ it('names the table that differs, and the nodes, until the files are equal again
   expect(await until('the alert', () => alertAt(one))).toMatchObject({
     subject: 'numbers',
     severity: 'warning',
-    summary: expect.stringContaining('of numbers: primes has other rows') as string,
+    summary: expect.stringContaining('of numbers differ: primes has other rows') as string,
   })
 
   await replace(one, 'n,prime\n1,2\n2,4\n')
   await read(one)
   await until('the alert to be resolved', async () => (await alertAt(one)) === undefined)
   await until('the log line', async () =>
-    (await one.log()).includes('alert resolved: Difference between the copies of numbers'),
+    (await one.log()).includes('alert resolved: The copies of numbers no longer differ'),
   )
   await until('two to see equal copies', async () => (await differencesAt(two)).length === 0)
 })

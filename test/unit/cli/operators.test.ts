@@ -68,7 +68,7 @@ describe('monitor', () => {
       code: 0,
       stdout: [
         '12:00:10.000 info             db1 listens',
-        '12:00:10.005 warn             seed a:1 is not reachable: refused Next: Start it.',
+        '12:00:10.005 warn             seed a:1 is not reachable: refused. Next: Start it.',
         '12:00:10.006 debug            ping failed: no answer {"peerId":"x"}',
         '12:00:10.007 quorum-lost      sees 1 of 3',
         '… 1,200 lines dropped because this terminal reads too slowly\n',
@@ -412,7 +412,7 @@ describe('leave', () => {
       code: 4,
       stdout: 'Stopping db1…\n',
       stderr:
-        'error: db1 (process 42) is still stopping (ERR_LEAVE_TIMEOUT)\nnext: Keep waiting with rdb leave --timeout 5m, or end the process: kill 42\n',
+        'error: db1 (process 42) is still stopping (ERR_LEAVE_TIMEOUT)\nnext: Keep waiting with rdb stop --timeout 5m, or end the process: kill 42\n',
     })
   })
 
