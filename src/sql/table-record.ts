@@ -62,3 +62,9 @@ export function parseTableRecord<Parsed extends RecordLists>(
 
 /** Holds the tables that the triggers of foreign keys write to. */
 export const KEYS_SCHEMA = 'reedbase_keys'
+
+/**
+ * Ends a statement that the PostgreSQL port sends untranslated, so that the engine updates the
+ * records for it. The port's other statements include those updates. Older engines ignore the mark.
+ */
+export const UNTRANSLATED_MARK = '\n/*reedbase:untranslated*/'

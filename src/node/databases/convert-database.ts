@@ -15,7 +15,7 @@ import {
 } from '../../postgres-emulation/catalog/engine-objects.ts'
 import { ownSchemaOf, qualifyOwnSchema } from '../../postgres-emulation/dialect/own-schema.ts'
 import { Draft } from '../../postgres-emulation/dialect/schema/draft.ts'
-import { checkKey, foreignKeysOf } from '../../postgres-emulation/dialect/schema/foreign-keys.ts'
+import { checkKey, foreignKeysOf } from '../../sql/schema/foreign-keys.ts'
 import { sqlIdentifier, sqlString } from '../../sql/quoting.ts'
 
 const SETTINGS = {

@@ -1,13 +1,8 @@
 /** Spells what clients declared as PostgreSQL's catalogue shows it. */
 import { type ColumnType, columnTypeOf } from './engine-types.ts'
 import { quoteName } from './object-names.ts'
-import {
-  type Column,
-  type Constraint,
-  type IndexKey,
-  keyColumn,
-  type TableName,
-} from '../dialect/schema/tables.ts'
+import type { Column, Constraint, IndexKey, TableName } from '../../sql/schema/table.ts'
+import { keyColumn } from '../dialect/schema/tables.ts'
 import { type ServerType, typeNamed } from './server-types.ts'
 
 export const ACTIONS: Readonly<Record<string, string>> = {

@@ -21,17 +21,13 @@ import { storedSequences } from '../dialect/schema/sequences.ts'
 import {
   type Column,
   type Index,
-  keyColumn,
-  nameOf,
   qualified,
-  readColumns,
-  readTables,
   type Reference,
   type Sequence,
   type Table,
   type TableName,
-  textsOf,
-} from '../dialect/schema/tables.ts'
+} from '../../sql/schema/table.ts'
+import { keyColumn, nameOf, readColumns, readTables, textsOf } from '../dialect/schema/tables.ts'
 import { SCHEMA_IDS } from './server-tables.ts'
 import type { ServerType } from './server-types.ts'
 

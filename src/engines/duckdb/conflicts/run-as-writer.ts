@@ -1,6 +1,5 @@
 /** Runs a statement of a write transaction between the checks for its conflicts. */
 import duckdb from '@duckdb/node-bindings'
-import { followRecord } from '../statements/follow-record.ts'
 import { mayReadOwnRows, withRowsReadFirst } from '../statements/own-rows.ts'
 import { guardLocks, lockRows, prepareLocks } from './row-locks.ts'
 import type { Writer, WriterStatement } from './writer.ts'
@@ -32,6 +31,7 @@ export async function runAsWriter(
     const readsOwnRows = await mayReadOwnRows(statement.outline, targets, writer)
     return { changes, locking, readsOwnRows, checkLocks: await guardLocks(writer, changes) }
   })
+  const change = effect === 'schema' ? await run.call(() => writer.followChange(statement)) : null
   const text = locking?.sql ?? sql
   const { result, type } = await run
     .open(readsOwnRows ? withRowsReadFirst(text) : text, effect !== 'read' || locking !== null)
@@ -39,9 +39,7 @@ export async function runAsWriter(
       throw writer.explain(error, sql)
     })
   if (effect !== 'read') writer.afterStatement(statement, duckdb.rows_changed(result))
-  // The PostgreSQL port writes the record by itself.
-  if (effect === 'schema' && statement.dividesIntegers !== true)
-    await run.call(() => followRecord(sql, writer.query))
+  if (change !== null) await run.call(() => change.finish())
   // DuckDB has filled a new column by an UPDATE of its own, which sees only the snapshot.
   if (effect === 'schema' && type === duckdb.StatementType.MULTI)
     await run.call(() =>

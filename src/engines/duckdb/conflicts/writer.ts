@@ -13,6 +13,8 @@ import { lockTimeoutError } from '../../engine-errors.ts'
 import type { EngineConnection } from '../connections/engine-connection.ts'
 import { interruptible } from '../connections/interruptible.ts'
 import { strings } from '../raw-database.ts'
+import { ChangeFollower } from '../schema/change-follower.ts'
+import type { FollowedChange } from '../schema/followed-change.ts'
 import { type Query, SchemaVersion } from '../schema-version.ts'
 import { readFailure } from '../sql-error.ts'
 import type { StatementClassifier } from '../statements/classifier.ts'
@@ -87,6 +89,7 @@ export class Writer implements SchemaView {
   readonly #read = new Set<string>()
   /** Commits that the transaction should see and does not; null if there are none. */
   #missed: Footprint | null = null
+  #follower: ChangeFollower | null = null
   #hasRun = false
   #isBusy = false
   /** Resolves when the queries of other writers on the connection have ended. */
@@ -167,6 +170,20 @@ export class Writer implements SchemaView {
     else if (changedRows >= BULK_ROWS) this.schema.smallUpdates.delete(outline)
   }
 
+  /**
+   * Prepares what must follow a change of the schema. Returns null if nothing must.
+   * @throws as `beforeStatement`
+   */
+  async followChange(statement: WriterStatement): Promise<FollowedChange | null> {
+    this.#follower ??= new ChangeFollower(this.query)
+    return await this.#follower.begin(statement, async (sql) => {
+      const step = { ...statement, sql, outline: sql }
+      await this.beforeStatement(step)
+      await this.query(sql)
+      this.afterStatement(step, 0)
+    })
+  }
+
   /** @throws MeshError ERR_TRANSACTION_CONFLICT; the engine's own error */
   async claim(uses: readonly TableUse[]): Promise<void> {
     if (!this.footprint.add(uses)) return
@@ -175,8 +192,9 @@ export class Writer implements SchemaView {
   }
 
   /** @throws MeshError ERR_TRANSACTION_CONFLICT; the engine's own error */
-  async checkCommit(): Promise<void> {
+  async prepareCommit(): Promise<void> {
     if (this.#isAborted) throw conflictError('has failed to look at the rows of this one')
+    await this.#follower?.beforeCommit()
     if (this.changesSchema && this.unseen.changes(ANY)) await this.#checkNewKeys()
     // A transaction that has only read is serializable at its snapshot.
     if (!this.isSerializable || !this.footprint.changes(ANY)) return

@@ -91,7 +91,7 @@ export class Writers implements WriterDeps {
     this.#committing.add(writer)
     for (const { ended } of earlier) await ended
     await engineThreads.run(signal, async () => {
-      await writer.checkCommit()
+      await writer.prepareCommit()
       if (signal.aborted) throw cancelledError()
       this.#commits++
       // After a failure DuckDB has either undone the commit, or given the database up.

@@ -8,19 +8,26 @@ import { checkActionOrder } from './action-order.ts'
 import { addColumn, addConstraint, addIdentity, defaultOf, setType } from './definitions.ts'
 import { type Draft, unsupported } from './draft.ts'
 import { assignedSql, fittedSql, type Definition, readExpression, typeOf } from './expressions.ts'
-import { type ForeignKey, foreignKeysOf } from './foreign-keys.ts'
+import { type ForeignKey, foreignKeysOf } from '../../../sql/schema/foreign-keys.ts'
 import { alterSequence, columnOf, dropSequenceOf, fitSequence, readOptions } from './sequences.ts'
-import { findToken, itemEnd, startOf, usesColumn, withColumnRenamed } from './source.ts'
+import {
+  dropUsesOfColumn,
+  renameUsesOfColumn,
+  usesColumn,
+  withColumnRenamed,
+  withNameChanged,
+} from '../../../sql/schema/column-uses.ts'
+import { findToken, itemEnd, startOf } from './source.ts'
 import { columnSql, typeChecks } from './table-sql.ts'
 import {
   type Column,
   isSameList,
   isSameName,
   isSameTable,
-  isSpellingOf,
   qualified,
   type Table,
-} from './tables.ts'
+} from '../../../sql/schema/table.ts'
+import { isSpellingOf } from './tables.ts'
 import { checkColumnName, checkRename } from './views.ts'
 
 /** `start` is a token of the action, before its expressions. */
@@ -170,11 +177,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     dropDependents(draft, users, fields, `column ${name} of table ${table.name}`)
     changeOrRebuild(draft, table, `DROP COLUMN ${sqlIdentifier(name)}`)
     table.columns = table.columns.filter((each) => each !== column)
-    table.constraints = table.constraints.filter(({ columns }) => !columns.includes(name))
-    table.indexes = table.indexes.filter(
-      ({ keys, predicate }) =>
-        ![predicate ?? '', ...keys.map(({ sql }) => sql)].some((sql) => usesColumn(sql, name)),
-    )
+    dropUsesOfColumn(table, name)
     draft.after.push(...dropSequenceOf(table, column))
   },
   AT_ColumnDefault: onColumn((definition, column, fields, start) => {
@@ -344,23 +347,14 @@ export function renameColumn(draft: Draft, table: Table, column: Column, to: str
   if (table.columns.some((other) => other !== column && isSameName(other.name, to)))
     throw new SessionError('42701', `column "${to}" of relation "${table.name}" already exists`)
   for (const name of [from, to]) checkColumnName(draft, table, name)
-  const inList = (names: string[]): string[] => names.map((name) => (name === from ? to : name))
-  const inSql = (sql: string): string => withColumnRenamed(sql, from, to)
   column.name = to
   for (const key of keysTo(draft, table)) {
-    key.reference.columns = inList(key.reference.columns)
+    key.reference.columns = withNameChanged(key.reference.columns, from, to)
     draft.change(key.table)
   }
   for (const other of table.columns)
-    if (other.isGenerated) other.default = inSql(other.default ?? '')
-  for (const constraint of table.constraints) {
-    constraint.columns = inList(constraint.columns)
-    if (constraint.expression !== undefined) constraint.expression = inSql(constraint.expression)
-  }
-  for (const index of table.indexes) {
-    for (const key of index.keys) key.sql = inSql(key.sql)
-    if (index.predicate !== null) index.predicate = inSql(index.predicate)
-  }
+    if (other.isGenerated) other.default = withColumnRenamed(other.default ?? '', from, to)
+  renameUsesOfColumn(table, from, to)
   const action = `RENAME COLUMN ${sqlIdentifier(from)} TO ${sqlIdentifier(to)}`
   if (table.indexes.length > 0) draft.rebuild(table)
   else draft.change(table, `ALTER TABLE ${qualified(table)} ${action}`)

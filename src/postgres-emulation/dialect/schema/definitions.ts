@@ -14,20 +14,20 @@ import {
   noteType,
   readExpression,
 } from './expressions.ts'
-import { changesRows, foreignKeysOf, isCircular } from './foreign-keys.ts'
+import { changesRows, foreignKeysOf, isCircular } from '../../../sql/schema/foreign-keys.ts'
 import { columnOf, numberColumn } from './sequences.ts'
-import { findToken, itemEnd, nextParentheses, startOf, usesColumn } from './source.ts'
+import { usesColumn } from '../../../sql/schema/column-uses.ts'
+import { findToken, itemEnd, nextParentheses, startOf } from './source.ts'
 import {
   type Column,
   type Constraint,
   isSameList,
   isSameName,
   isSameTable,
-  nameOf,
   type Reference,
   type Table,
-  uniqueKeysOf,
-} from './tables.ts'
+} from '../../../sql/schema/table.ts'
+import { nameOf, uniqueKeysOf } from './tables.ts'
 
 const SERIALS: Readonly<Record<string, string>> = {
   smallserial: 'SMALLINT',

@@ -14,21 +14,20 @@ import {
   foreignKeysOf,
   keyTables,
   type Trigger,
-} from './foreign-keys.ts'
-import { hasPostgresRules } from './rules.ts'
-import { columnList, commentOn, createIndex, createTable, storedComment } from './table-sql.ts'
+} from '../../../sql/schema/foreign-keys.ts'
 import {
+  columnList,
+  commentOn,
   type Constraint,
-  isBuilt,
+  hasPostgresRules,
   isSameName,
   isSameTable,
-  isSpellingOf,
-  nameOf,
   qualified,
-  readTables,
   type Table,
   type TableName,
-} from './tables.ts'
+} from '../../../sql/schema/table.ts'
+import { createIndex, createTable, storedComment } from './table-sql.ts'
+import { isBuilt, isSpellingOf, nameOf, readTables } from './tables.ts'
 
 /** A step is a statement, a trigger to create, or a hold on a table. */
 export type Step = string | Hold | Trigger
@@ -100,7 +99,8 @@ export class Draft {
       ]),
     )
     this.tables = [...this.#stored.keys()]
-    this.hasEngineRules = !needsPostgresRules && !this.tables.some(hasPostgresRules)
+    this.hasEngineRules =
+      !needsPostgresRules && !this.tables.some((table) => hasPostgresRules(table.schema, table))
     // PostgreSQL keeps the name of a key when its table or column is renamed. DuckDB does not.
     if (!this.hasEngineRules)
       for (const { constraints } of this.tables)

@@ -3,8 +3,8 @@
  * others. Unless they count from 1, the type's comment holds them.
  */
 import type { EngineObject } from '../../catalog/engine-objects.ts'
-import { commentOn } from './table-sql.ts'
-import { qualified, type TableName, textsOf } from './tables.ts'
+import { commentOn, qualified, type TableName } from '../../../sql/schema/table.ts'
+import { textsOf } from './tables.ts'
 
 const counted = (items: readonly unknown[]): number[] => items.map((_, at) => at + 1)
 

@@ -5,16 +5,15 @@ import { StatementText } from '../syntax/statement-text.ts'
 import { type Fields, namesOf } from '../syntax/syntax-tree.ts'
 import { type Draft, unsupported } from './draft.ts'
 import { ordersOf, storeOrders, withOrderAt } from './enum-orders.ts'
-import { usesOf } from './source.ts'
+import { usesIn } from './source.ts'
 import {
   type Column,
   isSameTable,
-  nameOf,
   qualified,
   type Table,
   type TableName,
-  textsOf,
-} from './tables.ts'
+} from '../../../sql/schema/table.ts'
+import { nameOf, textsOf } from './tables.ts'
 import { checkLabel } from './views.ts'
 
 interface Labels {
@@ -128,7 +127,7 @@ export function alterEnum(draft: Draft, fields: Fields): void {
  */
 function withLabelRenamed(sql: string, columns: string[], from: string, to: string): string {
   const text = new StatementText(sql)
-  const uses = columns.flatMap((column) => usesOf(text, column))
+  const uses = columns.flatMap((column) => usesIn(text, column))
   if (uses.length === 0) return sql
   const isBetween = (at: number): boolean =>
     text.tokens[at]?.kind === 'string' || /^(?:[=<>!]+|[(,]|in|not|cast)$/.test(text.text(at))

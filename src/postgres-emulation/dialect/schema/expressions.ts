@@ -9,7 +9,8 @@ import { beginTranslation, refusalOf } from '../typed/translate.ts'
 import { typeOfName } from '../typed/type-names.ts'
 import { BOOL, castAs, type SqlType, TEXT, typeOfColumn, type Value } from '../typed/types.ts'
 import type { Draft } from './draft.ts'
-import { type Column, isSameTable, nameOf, type Table } from './tables.ts'
+import { type Column, isSameTable, type Table } from '../../../sql/schema/table.ts'
+import { nameOf } from './tables.ts'
 
 export type SessionValues = Omit<Environment, 'relation' | 'type'>
 

@@ -1,7 +1,7 @@
 /** Refuses explicit values for an identity that is GENERATED ALWAYS, as PostgreSQL does. */
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { type Fields, listOf, unwrap } from '../syntax/syntax-tree.ts'
-import { isSameName } from './tables.ts'
+import { isSameName } from '../../../sql/schema/table.ts'
 
 /** The names of a table's columns, and of those that are GENERATED ALWAYS AS IDENTITY. */
 export interface IdentityColumns {

@@ -10,12 +10,12 @@ import { findToken, itemEnd, startOf } from './source.ts'
 import { createIndex } from './table-sql.ts'
 import {
   type Index,
-  isBuilt,
   isSameTable,
   qualified,
   type Table,
   type TableName,
-} from './tables.ts'
+} from '../../../sql/schema/table.ts'
+import { isBuilt } from './tables.ts'
 
 /**
  * @param hasUpdated whether the transaction has updated rows, after which DuckDB builds no index

@@ -3,25 +3,11 @@
  * for DuckDB rely on its rules: names keep their case, `varchar(n)` has no limit, and foreign keys
  * are its own. So PostgreSQL's rules begin with the first definition that DuckDB does not know.
  */
-import { isTemporarySchema } from '../../../sql/hidden-schemas.ts'
 import type { StatementText } from '../syntax/statement-text.ts'
 import { type Fields, findAll, lastName } from '../syntax/syntax-tree.ts'
-import type { Table } from './tables.ts'
 
 const POSTGRES_TYPE = /^(?:(?:small|big)?serial|serial[248]|jsonb|cidr|macaddr|xml)$/
 const POSTGRES_CLAUSE = /^CONSTR_(?:IDENTITY|ATTR_DEFERRABLE|ATTR_DEFERRED)$/
-
-/** Whether a permanent table was defined by PostgreSQL's rules. */
-export function hasPostgresRules({ schema, columns, constraints }: Table): boolean {
-  if (isTemporarySchema(schema)) return false
-  return (
-    columns.some(
-      ({ sequence, declared }) =>
-        sequence !== undefined ||
-        (declared !== undefined && (declared.schema ?? declared.isRounded) === undefined),
-    ) || constraints.some(({ reference }) => (reference?.keptBy ?? 'engine') !== 'engine')
-  )
-}
 
 export function needsPostgresRules(statement: Fields, text: StatementText): boolean {
   const isPostgresClause = (clause: Fields): boolean =>

@@ -17,7 +17,7 @@ import { isInteger } from '../typed/types.ts'
 import { fold } from '../../../sql/names.ts'
 import { insertedRows, isDefault, positionOf } from './identities.ts'
 import { findToken, itemEnd, nameAt } from './source.ts'
-import { isSameName } from './tables.ts'
+import { isSameName } from '../../../sql/schema/table.ts'
 
 /** A longer INSERT is a bulk load, which returning its numbers would slow down. */
 const RETURNED_ROWS_MAX = 1_000

@@ -8,13 +8,12 @@ import {
   type Column,
   isSameName,
   isSameTable,
-  isSpellingOf,
-  nameOf,
   qualified,
   type Sequence,
   type Table,
   type TableName,
-} from './tables.ts'
+} from '../../../sql/schema/table.ts'
+import { isSpellingOf, nameOf } from './tables.ts'
 
 const BITS: Readonly<Record<string, bigint>> = {
   smallint: 15n,

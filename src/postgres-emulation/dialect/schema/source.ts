@@ -1,8 +1,7 @@
 /** Cuts parts out of a statement that has been rewritten for DuckDB, and edits such parts. */
-import { sqlIdentifier } from '../../../sql/quoting.ts'
+import { usesOf } from '../../../sql/schema/column-uses.ts'
 import { StatementText } from '../syntax/statement-text.ts'
 import { type Fields, locationOf } from '../syntax/syntax-tree.ts'
-import { isSameName } from './tables.ts'
 
 /** Returns the last token of the list item that contains `start`. */
 export function itemEnd(text: StatementText, start: number): number {
@@ -65,22 +64,11 @@ export function nameAt(text: StatementText, at: number): string {
     .replaceAll('""', '"')
 }
 
-/** Returns the tokens of an expression that name the column. */
-export function usesOf(text: StatementText, column: string): number[] {
-  return text.tokens.flatMap(({ kind }, at) => {
-    const isName = (kind === 'word' || kind === 'name') && isSameName(nameAt(text, at), column)
-    const isType =
-      ['::', 'as'].includes(text.text(at - 1)) || text.tokens[at + 1]?.kind === 'string'
-    return isName && !isType && text.text(at + 1) !== '(' ? [at] : []
-  })
-}
-
-export function usesColumn(expression: string, column: string): boolean {
-  return usesOf(new StatementText(expression), column).length > 0
-}
-
-export function withColumnRenamed(expression: string, from: string, to: string): string {
-  const text = new StatementText(expression)
-  for (const at of usesOf(text, from)) text.replace(at, at, sqlIdentifier(to))
-  return text.toString()
+/** Returns the tokens of a statement that name the column. */
+export function usesIn(text: StatementText, column: string): number[] {
+  const decoded = text.tokens.map((token) => ({
+    ...token,
+    text: Buffer.from(token.text, 'latin1').toString(),
+  }))
+  return usesOf(decoded, column)
 }

@@ -15,7 +15,7 @@ import {
 import { StatementText } from '../syntax/statement-text.ts'
 import { Draft } from './draft.ts'
 import { startOf } from './source.ts'
-import { isSameName } from './tables.ts'
+import { isSameName } from '../../../sql/schema/table.ts'
 
 export const SPACED_OFFSET = /^(\d{4}-\d\d-\d\d[ T][\d:.]+) ([+-]\d\d(?::?\d\d)?)$/
 

@@ -4,6 +4,8 @@ import { nameParts } from '../syntax/statement-text.ts'
 import { fold } from '../../../sql/names.ts'
 import {
   type Column,
+  columnList,
+  commentOn,
   type Constraint,
   type Index,
   qualified,
@@ -11,11 +13,7 @@ import {
   type Table,
   type TableName,
   type TableRecord,
-} from './tables.ts'
-
-export function columnList(names: readonly string[]): string {
-  return names.map(sqlIdentifier).join(', ')
-}
+} from '../../../sql/schema/table.ts'
 
 export function createTable(table: Table): string {
   const parts = [
@@ -157,8 +155,4 @@ export function firstRecord(
   const columns = quotients.map((name) => ({ name, isQuotient: true }))
   const postgres: TableRecord = { comment: null, columns, constraints: [], indexes: [], quoted }
   return commentOn(`TABLE ${qualified(table)}`, JSON.stringify({ postgres }))
-}
-
-export function commentOn(object: string, comment: string | null): string {
-  return `COMMENT ON ${object} IS ${comment === null ? 'NULL' : sqlString(comment)}`
 }

@@ -1,141 +1,26 @@
-/**
- * Tables as PostgreSQL's clients declared them. DuckDB's own lists are the authority for columns,
- * keys and indexes. What DuckDB forgets (names of constraints, lengths of texts, owned sequences)
- * is a JSON record in the table's comment, so that it shares the table's transactions and copies.
- */
+/** Reads tables from DuckDB's lists and from the records in their comments. */
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { fold } from '../../../sql/names.ts'
 import { indexNames, type StoredName, type StoredNames } from '../../../sql/stored-names.ts'
+import {
+  type Column,
+  type Constraint,
+  type Index,
+  type IndexKey,
+  isSameList,
+  type Reference,
+  type Table,
+  tableKey,
+  type TableName,
+  type TableRecord,
+} from '../../../sql/schema/table.ts'
 import { parseTableRecord } from '../../../sql/table-record.ts'
 import type { EngineObject, EngineObjects } from '../../catalog/engine-objects.ts'
-import { constraintName } from '../../catalog/object-names.ts'
-
-export interface TableName {
-  readonly schema: string
-  readonly name: string
-}
-
-/** Numbers are texts, because they have up to 64 bits. */
-export interface Sequence {
-  readonly name: string
-  readonly start: string
-  readonly increment: string
-  readonly min: string
-  readonly max: string
-  readonly isCyclic: boolean
-}
-
-/** A type that DuckDB does not keep, such as `varchar(80)`, `jsonb` or an enum's name. */
-export interface DeclaredType {
-  readonly name: string
-  readonly size?: number | undefined
-  readonly isArray: boolean
-  /** Whether a check refuses the values that PostgreSQL would pad or round. */
-  readonly isExact?: true
-  /** Marks the precision of a timestamp that was declared under DuckDB's rules. */
-  readonly isRounded?: true
-  /** Schema of an enum. */
-  readonly schema?: string | undefined
-}
-
-export interface ColumnNotes {
-  declared?: DeclaredType | undefined
-  /** The sequence that is dropped with the column. */
-  sequence?: Sequence | undefined
-  /** `a` for GENERATED ALWAYS, `d` for BY DEFAULT. */
-  identity?: string | undefined
-  /** The column is a `numeric` that a DOUBLE approximates. */
-  isQuotient?: boolean | undefined
-  /** The column has the collation "C", in which only ASCII has letters. */
-  hasAsciiCase?: true | undefined
-}
-
-export interface Column extends ColumnNotes {
-  name: string
-  type: string
-  isNullable: boolean
-  /** The default, or the expression of a generated column. */
-  default: string | null
-  isGenerated: boolean
-  comment: string | null
-  /** SQL for the column's values in the stored table; null for a new column. */
-  source: string | null
-}
-
-export interface Reference {
-  table: TableName
-  columns: string[]
-  /** PostgreSQL's letters: `a` no action, `r` restrict, `c` cascade, `n` null, `d` default. */
-  readonly onDelete: string
-  readonly onUpdate: string
-  readonly isDeferrable: boolean
-  readonly isDeferred: boolean
-  readonly keptBy: 'triggers' | 'engine' | 'nothing'
-}
-
-export interface Constraint {
-  name: string
-  readonly kind: 'p' | 'u' | 'f' | 'c'
-  columns: string[]
-  expression?: string
-  /** Whether the constraint is stored without a name, and so has the one that DuckDB derives. */
-  isUnnamed?: boolean
-  reference?: Reference
-}
-
-export interface IndexKey {
-  /** A quoted column, or an expression in parentheses. */
-  sql: string
-  /** The operator class and the order, as PostgreSQL writes them after the key. */
-  readonly suffix: string
-}
-
-export interface Index {
-  name: string
-  readonly isUnique: boolean
-  readonly method: string
-  readonly keys: IndexKey[]
-  predicate: string | null
-}
-
-export interface Table {
-  readonly schema: string
-  name: string
-  columns: Column[]
-  constraints: Constraint[]
-  indexes: Index[]
-  comment: string | null
-  /** The names of the table, its schema, columns and indexes whose capitals were in quotes. */
-  readonly quoted: string[]
-  /** Whether columns have DuckDB's own options, which its lists do not show. */
-  readonly hasEngineOptions: boolean
-  /**
-   * The CREATE statement of a table that is known only in outline: with its indexes, and with those
-   * columns and constraints that its record names. Such a table cannot be changed.
-   */
-  readonly outline?: string | undefined
-}
-
-export interface TableRecord {
-  readonly comment: string | null
-  readonly columns: ReadonlyArray<ColumnNotes & { readonly name: string }>
-  readonly constraints: readonly Constraint[]
-  readonly indexes: readonly Index[]
-  readonly quoted?: readonly string[] | undefined
-}
+import { constraintName } from '../../../sql/schema/constraint-name.ts'
 
 /** Begins each check that reports its own error. Such checks are described by the record. */
 const OWN_CHECK =
   /"?error"?\('(?:value too long for type|padding or rounding|new row violates check constraint) /
-
-export function qualified({ schema, name }: TableName): string {
-  return `${sqlIdentifier(schema)}.${sqlIdentifier(name)}`
-}
-
-/** DuckDB ignores the case of ASCII letters in names, also in quotes. */
-export function isSameName(one: string, other: string): boolean {
-  return one === other || (one.length === other.length && fold(one) === fold(other))
-}
 
 /**
  * Whether a name, folded as PostgreSQL does, stands for a stored one. DuckDB keeps the capitals of
@@ -143,19 +28,6 @@ export function isSameName(one: string, other: string): boolean {
  */
 export function isSpellingOf(written: string, stored: string, quoted?: readonly string[]): boolean {
   return written === stored || (written === fold(stored) && quoted?.includes(stored) !== true)
-}
-
-/** Returns a text that is equal where `isSameTable` holds. */
-export function tableKey({ schema, name }: TableName): string {
-  return fold(`${schema}\0${name}`)
-}
-
-export function isSameTable(one: TableName, other: TableName): boolean {
-  return isSameName(one.schema, other.schema) && isSameName(one.name, other.name)
-}
-
-export function isSameList(one: readonly string[], other: readonly string[]): boolean {
-  return one.length === other.length && one.every((name, at) => isSameName(name, other[at] ?? ''))
 }
 
 /** Whether DuckDB has the index. Others only speed up PostgreSQL, and are just recorded. */

@@ -28,8 +28,16 @@ import {
   replaceSequence,
 } from './sequences.ts'
 import { findToken, startOf } from './source.ts'
-import { commentOn, createSequence } from './table-sql.ts'
-import { isSameName, isSameTable, nameOf, qualified, type Table, type TableName } from './tables.ts'
+import {
+  commentOn,
+  isSameName,
+  isSameTable,
+  qualified,
+  type Table,
+  type TableName,
+} from '../../../sql/schema/table.ts'
+import { createSequence } from './table-sql.ts'
+import { nameOf } from './tables.ts'
 import { checkRename, dropViewsOn } from './views.ts'
 
 /** A parsed statement, with its text as DuckDB spells it. */

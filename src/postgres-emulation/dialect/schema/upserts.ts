@@ -12,8 +12,8 @@ import { type Draft, unsupported } from './draft.ts'
 import { insertedRows } from './identities.ts'
 import { columnOf } from './sequences.ts'
 import { findToken, startOf } from './source.ts'
-import { columnList } from './table-sql.ts'
-import { type Column, keyColumn, type Table, uniqueKeysOf } from './tables.ts'
+import { type Column, columnList, type Table } from '../../../sql/schema/table.ts'
+import { keyColumn, uniqueKeysOf } from './tables.ts'
 
 type Key = readonly Column[]
 

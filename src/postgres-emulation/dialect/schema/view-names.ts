@@ -4,7 +4,8 @@ import type { StatementText } from '../syntax/statement-text.ts'
 import { type Fields, findAll, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import type { Draft } from './draft.ts'
 import { startOf } from './source.ts'
-import { isSameTable, nameOf, readColumns } from './tables.ts'
+import { isSameTable } from '../../../sql/schema/table.ts'
+import { nameOf, readColumns } from './tables.ts'
 
 /** An item of FROM. Its columns are null unless it is a stored table or view. */
 interface Source {

@@ -7,8 +7,9 @@ import { StatementText } from '../syntax/statement-text.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
 import { fold } from '../../../sql/names.ts'
 import { type Draft, unsupported } from './draft.ts'
-import { nameAt, usesOf } from './source.ts'
-import { isSameName, isSameTable, nameOf, qualified, type TableName } from './tables.ts'
+import { nameAt, usesIn } from './source.ts'
+import { isSameName, isSameTable, qualified, type TableName } from '../../../sql/schema/table.ts'
+import { nameOf } from './tables.ts'
 
 /** One SELECT, or a part of it in parentheses. */
 interface Level {
@@ -108,7 +109,7 @@ function mayUse({ text, sources }: View, table: TableName, column: string): bool
   const own = sources.filter(({ name }) => isSameTable(name, table))
   const isOwn = (at: number): boolean =>
     text.text(at - 1) !== '.' || own.some(({ alias }) => isSameName(alias, nameAt(text, at - 2)))
-  return own.some(({ select }) => select.isOpen) || usesOf(text, column).some(isOwn)
+  return own.some(({ select }) => select.isOpen) || usesIn(text, column).some(isOwn)
 }
 
 /**

@@ -1,7 +1,8 @@
 /** Finds what the name of a column stands for. */
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { cannotTell, unsupported } from '../schema/draft.ts'
-import { isSameName, isSpellingOf } from '../schema/tables.ts'
+import { isSameName } from '../../../sql/schema/table.ts'
+import { isSpellingOf } from '../schema/tables.ts'
 import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { fold } from '../../../sql/names.ts'
 import { NotPostgres, type Scope, type Source } from './context.ts'

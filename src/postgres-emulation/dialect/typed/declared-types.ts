@@ -1,5 +1,5 @@
 /** Finds those types of a query's columns that DuckDB does not tell apart. */
-import type { DeclaredType } from '../schema/tables.ts'
+import type { DeclaredType } from '../../../sql/schema/table.ts'
 import { isArray, itemOf, type SqlType } from './types.ts'
 
 export function declaredOf(type: SqlType): DeclaredType | undefined {

@@ -2,7 +2,7 @@
  * DuckDB runs a correlated subquery once for all outer rows with equal values, and `1 month` equals
  * `30 days`. So a subquery that reads an outer interval also reads a column that tells them apart.
  */
-import { isSameName } from '../schema/tables.ts'
+import { isSameName } from '../../../sql/schema/table.ts'
 import { type Fields, findAll, lastName, listOf } from '../syntax/syntax-tree.ts'
 import type { Scope } from './context.ts'
 import { type Field, itemOf } from './types.ts'

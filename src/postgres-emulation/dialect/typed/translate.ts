@@ -5,7 +5,7 @@
  */
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
-import type { DeclaredType } from '../schema/tables.ts'
+import type { DeclaredType } from '../../../sql/schema/table.ts'
 import { type Fields, findAll, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { assign, output } from './casts.ts'
 import { checkDistinct } from './columns.ts'

@@ -1,7 +1,7 @@
 /** The types that PostgreSQL gives to expressions, and the types of DuckDB that hold them. */
 import { columnTypeOf } from '../../catalog/engine-types.ts'
 import { UNBOUNDED_NUMERIC } from '../../encoding/literals.ts'
-import type { DeclaredType } from '../schema/tables.ts'
+import type { DeclaredType } from '../../../sql/schema/table.ts'
 
 export interface SqlType {
   /**

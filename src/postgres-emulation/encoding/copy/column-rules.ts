@@ -1,7 +1,7 @@
 /** The rules for storing a value in a column that PostgreSQL has and DuckDB lacks. */
 
 import type { ColumnField } from '../../../query-protocol/results/column-field.ts'
-import type { DeclaredType } from '../../dialect/schema/tables.ts'
+import type { DeclaredType } from '../../../sql/schema/table.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { isPrintedAddress } from '../input/addresses.ts'
 import { severalDimensions, unsupported } from '../input/input-errors.ts'

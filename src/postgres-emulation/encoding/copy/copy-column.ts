@@ -1,7 +1,7 @@
 /** Converts the fields of one column of COPY FROM STDIN to texts that DuckDB casts exactly. */
 import type { PlainValue } from '../../../query-protocol/core/query-value.ts'
 import type { ColumnField, Layout } from '../../../query-protocol/results/column-field.ts'
-import type { DeclaredType } from '../../dialect/schema/tables.ts'
+import type { DeclaredType } from '../../../sql/schema/table.ts'
 import { engineText } from '../engine-text.ts'
 import { flatValue, mapItems } from '../engine-values.ts'
 import { arrayTexts } from '../input/array-reader.ts'

@@ -2,7 +2,7 @@
 import { sqlString } from '../../../sql/quoting.ts'
 import { parseTableRecord } from '../../../sql/table-record.ts'
 import { textRows } from '../../catalog/engine-objects.ts'
-import type { TableRecord } from '../../dialect/schema/tables.ts'
+import type { TableRecord } from '../../../sql/schema/table.ts'
 import type { RunQuery } from './run-query.ts'
 
 /** `path` holds the parts of the table's name. */

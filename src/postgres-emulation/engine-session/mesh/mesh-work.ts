@@ -35,6 +35,7 @@ import type { Description, Opened, Work, WorkResults } from '../machine/work.ts'
 import { TemporaryTables } from '../../temporary-tables/temporary-tables.ts'
 import { LockWork } from '../locks/lock-work.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
+import { UNTRANSLATED_MARK } from '../../../sql/table-record.ts'
 import { readViolation } from '../violations.ts'
 import { MeshTransaction } from './mesh-transaction.ts'
 import { NO_ROWS, OpenCursors } from './open-cursors.ts'
@@ -569,7 +570,8 @@ export class MeshWork {
       if (plan.kind === 'catalog')
         return await this.#catalog.query({ ...plan, sql: ask(plan.sql) }, parameters, signal)
       const isMarked = this.#transaction === null && verb !== 'SELECT' && this.#isSerializable
-      const text = isMarked ? `${plan.sql}\n${SERIALIZABLE_MARK}` : plan.sql
+      const own = changesTables && this.#catalog.isDuckDb ? plan.sql + UNTRANSLATED_MARK : plan.sql
+      const text = isMarked ? `${own}\n${SERIALIZABLE_MARK}` : own
       const hints = { ...this.#lockHints, ...this.#settings.hintsOf(hinted) }
       const strict = this.#settings.strictHintOf(hinted)
       const dispatch = (mark: string): Promise<QueryResponse> => {

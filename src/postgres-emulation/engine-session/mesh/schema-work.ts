@@ -22,9 +22,10 @@ import {
   type Trigger,
   userTriggersQuery,
   VIOLATIONS,
-} from '../../dialect/schema/foreign-keys.ts'
+} from '../../../sql/schema/foreign-keys.ts'
 import { targetOf } from '../../dialect/schema/source.ts'
-import { qualified, readTables, type Table } from '../../dialect/schema/tables.ts'
+import { qualified, type Table } from '../../../sql/schema/table.ts'
+import { readTables } from '../../dialect/schema/tables.ts'
 import {
   namedTables,
   type SchemaChange,

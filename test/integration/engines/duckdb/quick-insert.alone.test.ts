@@ -161,7 +161,7 @@ const COMMIT_ALONE = ['CREATE MACRO m() AS 1', `INSERT INTO other VALUES (1) ${S
 it.each(COMMIT_ALONE)('holds back the commit of %s', async (sql) => {
   const transaction = await database.begin(sql)
   const asked = vi.spyOn(Writers.prototype, 'commit')
-  const begun = vi.spyOn(Writer.prototype, 'checkCommit')
+  const begun = vi.spyOn(Writer.prototype, 'prepareCommit')
   let committing: Promise<boolean> | undefined
   duringInsert(async () => {
     committing = transaction.commit()
@@ -177,7 +177,7 @@ it.each(COMMIT_ALONE)('begins a transaction during the commit of %s', async (sql
   const transaction = await database.begin(sql)
   const begin = vi.spyOn(Writers.prototype, 'begin')
   let inserting: Promise<unknown> | undefined
-  vi.spyOn(Writer.prototype, 'checkCommit').mockImplementationOnce(async () => {
+  vi.spyOn(Writer.prototype, 'prepareCommit').mockImplementationOnce(async () => {
     let hasEnded = false
     inserting = database.run(INSERT).finally(() => (hasEnded = true))
     await expect.poll(() => hasEnded || begin.mock.calls.length > 0).toBe(true)

@@ -1,6 +1,6 @@
 /** SELECT, VALUES, and UNION and its relatives. */
 import { lockMark } from '../../../../sql/isolation-marks.ts'
-import { isSameName } from '../../schema/tables.ts'
+import { isSameName } from '../../../../sql/schema/table.ts'
 import { columnName } from '../../syntax/column-names.ts'
 import { type Fields, findAll, listOf, namesOf, unwrap } from '../../syntax/syntax-tree.ts'
 import { convert, expectSortable, type KeyUse, unify } from '../casts.ts'

@@ -1,6 +1,6 @@
 /** In PostgreSQL, no part of a statement sees the changes of its WITH. In DuckDB, all do. */
 import { unsupported } from '../../schema/draft.ts'
-import { isSameName } from '../../schema/tables.ts'
+import { isSameName } from '../../../../sql/schema/table.ts'
 import { type Fields, findAll, unwrap } from '../../syntax/syntax-tree.ts'
 import type { Scope } from '../context.ts'
 import { CHANGE_KINDS } from './changes.ts'

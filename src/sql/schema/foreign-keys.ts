@@ -6,10 +6,10 @@
  * while it computes the row. A transaction defers a key by a row in another table, which only it
  * sees. Its violations are then stored, and the session checks those keys again before the commit.
  */
-import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
-import { KEYS_SCHEMA } from '../../catalog/engine-objects.ts'
-import { columnList } from './table-sql.ts'
+import { sqlIdentifier, sqlString } from '../quoting.ts'
+import { KEYS_SCHEMA } from '../table-record.ts'
 import {
+  columnList,
   type Constraint,
   isSameName,
   isSameTable,
@@ -18,7 +18,7 @@ import {
   type Table,
   tableKey,
   type TableName,
-} from './tables.ts'
+} from './table.ts'
 
 export const VIOLATIONS = `${KEYS_SCHEMA}.violations`
 export const DEFERRED = `${KEYS_SCHEMA}.deferred`
@@ -44,6 +44,7 @@ export interface ForeignKey {
 }
 
 export interface Trigger {
+  readonly name: string
   readonly create: string
   readonly drop: string
   /**
@@ -124,6 +125,15 @@ export function changedTriggers(
   return [triggersOf(old.filter(isChanged), old), triggersOf(now.filter(isChanged), now)]
 }
 
+/** Returns the name of a trigger that each enforced key has. */
+export function insertTriggerName(table: TableName, constraint: Constraint): string {
+  return triggerName('child insert', table, constraint)
+}
+
+function triggerName(role: string, table: TableName, constraint: Constraint): string {
+  return `${TRIGGER_PREFIX}${role} ${qualified(table)} ${constraint.name}`
+}
+
 function triggersOf(wanted: readonly ForeignKey[], keys: readonly ForeignKey[]): Trigger[] {
   return wanted.flatMap((key) => {
     const { table, constraint, reference } = key
@@ -136,14 +146,15 @@ function triggersOf(wanted: readonly ForeignKey[], keys: readonly ForeignKey[]):
       columns?: readonly string[],
       narrowedBody = body,
     ): Trigger => {
-      const name = sqlIdentifier(`${TRIGGER_PREFIX}${role} ${qualified(table)} ${constraint.name}`)
+      const name = triggerName(role, table, constraint)
       const rows = event === 'DELETE' ? ' REFERENCING OLD TABLE AS deleted_rows' : ''
       const create = (of: string, action: string): string =>
-        `CREATE TRIGGER ${name} AFTER ${event}${of} ON ${qualified(on)}${rows} FOR EACH STATEMENT ${action}`
+        `CREATE TRIGGER ${sqlIdentifier(name)} AFTER ${event}${of} ON ${qualified(on)}${rows} FOR EACH STATEMENT ${action}`
       return {
+        name,
         create: create('', body),
         narrowed: columns === undefined ? null : create(` OF ${columnList(columns)}`, narrowedBody),
-        drop: `DROP TRIGGER IF EXISTS ${name} ON ${qualified(on)}`,
+        drop: `DROP TRIGGER IF EXISTS ${sqlIdentifier(name)} ON ${qualified(on)}`,
       }
     }
     const childCheck = check(key, missingParent(key), true, newChildren(key))

@@ -1,0 +1,52 @@
+/** Reads which object a statement of DuckDB drops, replaces or alters. */
+import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
+import { stringValue } from '../../../sql/quoting.ts'
+import { explainPrefix } from '../statements/statement-policy.ts'
+
+export interface ChangeTarget {
+  /** The first word of the kind of object, such as TABLE or SEQUENCE. */
+  readonly kind: string
+  /** The parts of the object's name. */
+  readonly path: readonly string[]
+  readonly isAlter: boolean
+  readonly isRename: boolean
+  /** Whether the object or one of its columns is dropped, replaced or renamed. */
+  readonly removesName: boolean
+  readonly isCascade: boolean
+}
+
+/** Returns null for a statement that leaves all existing tables and sequences as they are. */
+export function readChangeTarget(sql: string): ChangeTarget | null {
+  const all = outlineSql(sql).tokens
+  const prefix = explainPrefix(all)
+  if (prefix > 0 && !all.slice(0, prefix).some(({ text }) => /^ANALY[SZ]E$/.test(text))) return null
+  const tokens = all.slice(prefix).filter(({ kind, text }) => kind !== 'mark' || text !== ';')
+  const keywordAt = (index: number): string =>
+    tokens[index]?.kind === 'word' ? tokens[index].text : ''
+  let at = 0
+  const take = (...words: readonly string[]): boolean => {
+    const isNext = words.every((word, offset) => keywordAt(at + offset) === word)
+    if (isNext) at += words.length
+    return isNext
+  }
+  const isAlter = take('ALTER')
+  if (!isAlter && !take('DROP') && !take('CREATE', 'OR', 'REPLACE')) return null
+  const kind = keywordAt(at++)
+  // Only tables and sequences have a part in records, but CASCADE may reach them from any object.
+  const isCascade = keywordAt(tokens.length - 1) === 'CASCADE'
+  if (!isCascade && kind !== 'TABLE' && kind !== 'SEQUENCE' && kind !== 'INDEX') return null
+  take('IF', 'EXISTS')
+  take('ONLY')
+  const path = [nameOf(sql, tokens[at++])]
+  for (; tokens[at]?.kind === 'mark' && tokens[at]?.text === '.'; at += 2)
+    path.push(nameOf(sql, tokens[at + 1]))
+  const isRename = isAlter && take('RENAME')
+  const removesName = !isAlter || isRename || take('DROP')
+  return { kind, path, isAlter, isRename, removesName, isCascade }
+}
+
+/** DuckDB also takes a string for a name. */
+function nameOf(sql: string, token: SqlToken | undefined): string {
+  if (token?.kind !== 'value') return token?.text ?? ''
+  return stringValue(sql.slice(token.start, token.end)) ?? ''
+}

@@ -1,0 +1,184 @@
+/**
+ * Lets records, owned sequences and foreign keys follow a statement in DuckDB's own SQL, within
+ * its transaction. DuckDB runs the statement as it is written. What has been dropped or renamed is
+ * then read from the tables before and after it, so that CASCADE needs no rules of its own.
+ */
+import { MeshError } from '../../../base/errors.ts'
+import {
+  commentOn,
+  type Constraint,
+  hasPostgresRules,
+  qualified,
+  type Table,
+  type TableName,
+} from '../../../sql/schema/table.ts'
+import type { ChangeTarget } from './change-target.ts'
+import { type KeyTriggers, withKeys } from './key-triggers.ts'
+import { dropOrphans, type OwnedSequence, ownedSequences, usesSequence } from './owned-sequences.ts'
+import {
+  dropKeysTo,
+  followColumns,
+  keepKeyNames,
+  type LostKey,
+  renameTable,
+} from './record-edits.ts'
+import type { StoredColumn, StoredSchema, StoredTable } from './stored-schema.ts'
+
+/** The table of an ALTER TABLE, before the statement. */
+interface AlteredTable {
+  readonly table: StoredTable
+  readonly columns: readonly StoredColumn[]
+}
+
+interface Before {
+  /** All tables. Their records are edited in place. */
+  readonly tables: readonly StoredTable[]
+  /** The unedited records as JSON. */
+  readonly records: ReadonlyMap<StoredTable, string>
+  readonly sequences: readonly OwnedSequence[]
+  readonly enforcedKeys: ReadonlySet<Constraint>
+  readonly keyedTables: readonly Table[]
+  /** The table whose triggers have been dropped. */
+  readonly lifted: StoredTable | undefined
+  readonly altered: AlteredTable | undefined
+}
+
+export class FollowedChange {
+  readonly #stored: StoredSchema
+  readonly #triggers: KeyTriggers
+  readonly #target: ChangeTarget
+  readonly #before: Before
+
+  private constructor(
+    stored: StoredSchema,
+    triggers: KeyTriggers,
+    target: ChangeTarget,
+    before: Before,
+  ) {
+    this.#stored = stored
+    this.#triggers = triggers
+    this.#target = target
+    this.#before = before
+  }
+
+  /** Call it before the statement. Returns null if no table has a record. */
+  static async begin(
+    stored: StoredSchema,
+    triggers: KeyTriggers,
+    target: ChangeTarget,
+  ): Promise<FollowedChange | null> {
+    const tables = await stored.tables()
+    if (tables.every(({ record }) => record === null)) return null
+    const records = new Map(tables.map((table) => [table, JSON.stringify(table.record)]))
+    const enforcedKeys = await triggers.enforcedKeys(stored, tables)
+    const keyedTables = withKeys(tables, enforcedKeys)
+    const table =
+      target.kind === 'TABLE' ? tables.find((each) => stored.isNamed(each, target.path)) : undefined
+    const lifted = target.removesName ? table : undefined
+    if (lifted !== undefined) await triggers.lift(stored, keyedTables, lifted)
+    const altered =
+      target.isAlter && table !== undefined
+        ? { table, columns: await stored.columns(table) }
+        : undefined
+    const keepsKeyNames = tables.some(
+      (each) => each.record && hasPostgresRules(each.schema, each.record),
+    )
+    if (target.isRename && table?.record && keepsKeyNames)
+      keepKeyNames(table.record, await stored.uniqueKeys(table))
+    const sequences = ownedSequences(tables)
+    const before = { tables, records, sequences, enforcedKeys, keyedTables, lifted, altered }
+    return new FollowedChange(stored, triggers, target, before)
+  }
+
+  /**
+   * Call it after the statement has succeeded.
+   * @throws MeshError ERR_SQL if an enforced key refers to a table that was dropped without CASCADE
+   */
+  async finish(): Promise<void> {
+    const { tables, sequences, enforcedKeys, keyedTables, lifted } = this.#before
+    const successors = await this.#findSuccessors()
+    const remaining = [...successors.values()]
+    const dropped = tables.filter((table) => !successors.has(table))
+    const lostKeys = dropped.flatMap((table) => dropKeysTo(remaining, table))
+    const needed = lostKeys.find(({ constraint }) => enforcedKeys.has(constraint))
+    if (needed !== undefined && !this.#target.isCascade) throw stillReferenced(needed)
+    await this.#followAlter(successors)
+    this.#forgetTarget(remaining)
+    await this.#writeRecords(successors)
+    const touched = [lifted, lifted && successors.get(lifted), ...dropped].filter((each) => !!each)
+    const keyed = withKeys(remaining, enforcedKeys)
+    await this.#triggers.restore(this.#stored, keyedTables, keyed, touched)
+    const stillOwned = new Set(ownedSequences(remaining).map(qualified))
+    const orphans = sequences.filter(
+      (sequence) => !stillOwned.has(qualified(sequence)) && !this.#isTarget('SEQUENCE', sequence),
+    )
+    await dropOrphans(this.#stored, orphans)
+  }
+
+  #isTarget(kind: string, object: TableName): boolean {
+    return this.#target.kind === kind && this.#stored.isNamed(object, this.#target.path)
+  }
+
+  /** Maps each table that still exists to its present state, which takes over its record. */
+  async #findSuccessors(): Promise<Map<StoredTable, StoredTable>> {
+    const { tables } = this.#before
+    const now = new Map((await this.#stored.tables()).map((table) => [qualified(table), table]))
+    const oldNames = new Set(tables.map(qualified))
+    const [, renamed] = [...now].find(([name]) => !oldNames.has(name)) ?? []
+    const successors = new Map<StoredTable, StoredTable>()
+    for (const table of tables) {
+      const namesake = now.get(qualified(table))
+      const sameTable = namesake?.id === table.id ? namesake : undefined
+      const successor = this.#target.isAlter ? (namesake ?? renamed) : sameTable
+      if (successor !== undefined) successors.set(table, { ...successor, record: table.record })
+    }
+    return successors
+  }
+
+  async #followAlter(successors: ReadonlyMap<StoredTable, StoredTable>): Promise<void> {
+    const { tables, altered } = this.#before
+    const table = altered && successors.get(altered.table)
+    if (altered === undefined || table === undefined) return
+    if (table.name !== altered.table.name) renameTable(tables, altered.table, table.name)
+    const columns = await this.#stored.columns(table)
+    followColumns(tables, table, altered.columns, columns)
+    // A column is an identity only as long as its default draws from its sequence.
+    for (const notes of table.record?.columns ?? []) {
+      const value = columns.find(({ name }) => name === notes.name)?.default ?? ''
+      const sequence = { schema: table.schema, name: notes.sequence?.name ?? '' }
+      if (!usesSequence(this.#stored, value, sequence)) notes.identity = undefined
+    }
+  }
+
+  /** Removes a dropped or replaced index or sequence from the records. */
+  #forgetTarget(tables: readonly StoredTable[]): void {
+    if (this.#target.isAlter) return
+    for (const { schema, record } of tables) {
+      if (record === null) continue
+      record.indexes = record.indexes.filter(
+        ({ name }) => !this.#isTarget('INDEX', { schema, name }),
+      )
+      for (const notes of record.columns)
+        if (notes.sequence && this.#isTarget('SEQUENCE', { schema, name: notes.sequence.name }))
+          notes.sequence = notes.identity = undefined
+    }
+  }
+
+  async #writeRecords(successors: ReadonlyMap<StoredTable, StoredTable>): Promise<void> {
+    for (const [old, table] of successors) {
+      if (JSON.stringify(table.record) === this.#before.records.get(old)) continue
+      const comment = JSON.stringify({ postgres: table.record })
+      await this.#stored.change(commentOn(`TABLE ${qualified(table)}`, comment))
+    }
+  }
+}
+
+function stillReferenced({ table, constraint }: LostKey): MeshError {
+  const key = `the foreign key "${constraint.name}" of table "${table.name}"`
+  const parent = constraint.reference?.table.name
+  const message = `Dependency Error: Cannot drop table "${parent}", because ${key} refers to it.`
+  return new MeshError('ERR_SQL', message, {
+    details: { kind: 'Dependency' },
+    nextStep: 'Use DROP TABLE … CASCADE, which drops the foreign key too.',
+  })
+}

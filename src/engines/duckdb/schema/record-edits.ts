@@ -1,0 +1,81 @@
+/** Changes the records of tables (sql/table-record.ts) as DuckDB has changed the tables. */
+import {
+  dropUsesOfColumn,
+  renameUsesOfColumn,
+  withNameChanged,
+} from '../../../sql/schema/column-uses.ts'
+import {
+  type Constraint,
+  isSameList,
+  isSameName,
+  isSameTable,
+  type Reference,
+  type TableName,
+} from '../../../sql/schema/table.ts'
+import type { EditedRecord, StoredColumn, StoredTable } from './stored-schema.ts'
+
+/** A foreign key that has lost the table that it refers to. */
+export interface LostKey {
+  readonly table: TableName
+  readonly constraint: Constraint
+}
+
+/** Removes the foreign keys that refer to a dropped table, and returns them. */
+export function dropKeysTo(tables: readonly StoredTable[], dropped: TableName): LostKey[] {
+  return tables.flatMap((table) => {
+    const { record } = table
+    if (record === null) return []
+    const lost = record.constraints.filter((constraint) => refersTo(constraint, dropped))
+    record.constraints = record.constraints.filter((constraint) => !lost.includes(constraint))
+    return lost.map((constraint) => ({ table, constraint }))
+  })
+}
+
+export function renameTable(tables: readonly StoredTable[], from: TableName, to: string): void {
+  for (const reference of referencesTo(tables, from))
+    reference.table = { schema: from.schema, name: to }
+}
+
+/** Compares the columns before and after an ALTER TABLE, which has only one action in DuckDB. */
+export function followColumns(
+  tables: readonly StoredTable[],
+  table: StoredTable,
+  before: readonly StoredColumn[],
+  after: readonly StoredColumn[],
+): void {
+  const missingIn = (others: readonly StoredColumn[]) => (column: StoredColumn) =>
+    !others.some(({ name }) => name === column.name)
+  const from = before.find(missingIn(after))?.name
+  const to = after.find(missingIn(before))?.name
+  if (from === undefined) return
+  const { record } = table
+  if (to === undefined) {
+    if (record === null) return
+    record.columns = record.columns.filter(({ name }) => !isSameName(name, from))
+    return dropUsesOfColumn(record, from)
+  }
+  for (const reference of referencesTo(tables, table))
+    reference.columns = withNameChanged(reference.columns, from, to)
+  if (record === null) return
+  for (const column of record.columns) if (isSameName(column.name, from)) column.name = to
+  renameUsesOfColumn(record, from, to)
+}
+
+/** Records the derived names of keys. PostgreSQL keeps them when a table or column is renamed. */
+export function keepKeyNames(record: EditedRecord, keys: readonly Constraint[]): void {
+  const isRecorded = (key: Constraint): boolean =>
+    record.constraints.some(
+      ({ kind, columns }) => kind === key.kind && isSameList(columns, key.columns),
+    )
+  record.constraints.push(...keys.filter((key) => !isRecorded(key)))
+}
+
+function refersTo({ reference }: Constraint, table: TableName): boolean {
+  return reference !== undefined && isSameTable(reference.table, table)
+}
+
+function referencesTo(tables: readonly StoredTable[], table: TableName): Reference[] {
+  return tables
+    .flatMap(({ record }) => record?.constraints ?? [])
+    .flatMap((key) => (key.reference !== undefined && refersTo(key, table) ? key.reference : []))
+}

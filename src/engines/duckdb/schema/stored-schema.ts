@@ -1,0 +1,112 @@
+/** Reads and changes the schema within a write transaction. */
+import { SqlLexer } from '../../../sql/lexer.ts'
+import { nameValue, sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
+import { constraintName } from '../../../sql/schema/constraint-name.ts'
+import {
+  type ColumnNotes,
+  type Constraint,
+  type Index,
+  isSameName,
+  qualified,
+  type TableName,
+  type TableRecord,
+} from '../../../sql/schema/table.ts'
+import { parseTableRecord } from '../../../sql/table-record.ts'
+import type { Query } from '../schema-version.ts'
+
+/** A copy of a table's record that may be changed. */
+export interface EditedRecord extends TableRecord {
+  columns: Array<ColumnNotes & { name: string }>
+  constraints: Constraint[]
+  indexes: Index[]
+}
+
+export interface StoredTable extends TableName {
+  /** Differs after CREATE OR REPLACE. */
+  readonly id: string
+  readonly sql: string
+  readonly hasPrimaryKey: boolean
+  readonly record: EditedRecord | null
+}
+
+export interface StoredColumn {
+  readonly name: string
+  /** Empty if the column has none. */
+  readonly default: string
+}
+
+/** The queries call functions by their full names, because a macro may hide a short one. */
+export const IN_DATABASE = 'database_name = system.main.current_database()'
+
+export class StoredSchema {
+  readonly database: string
+  readonly query: Query
+  readonly #run: (sql: string) => Promise<unknown>
+
+  /** @param run runs a statement that changes the schema */
+  constructor(database: string, query: Query, run: (sql: string) => Promise<unknown>) {
+    this.database = database
+    this.query = query
+    this.#run = run
+  }
+
+  async tables(): Promise<StoredTable[]> {
+    const rows = await this.query(`SELECT schema_name, table_name, table_oid, sql, has_primary_key,
+      comment FROM system.main.duckdb_tables() WHERE ${IN_DATABASE}`)
+    return rows.map(([schema = '', name = '', id = '', sql = '', hasKey, comment = null]) => ({
+      schema,
+      name,
+      id,
+      sql,
+      hasPrimaryKey: hasKey === 'true',
+      record: parseTableRecord<EditedRecord>(comment),
+    }))
+  }
+
+  async columns(table: TableName): Promise<StoredColumn[]> {
+    const described = `DESCRIBE ${this.#withDatabase(qualified(table))}`
+    const rows = await this.query(`SELECT column_name, coalesce("default", '') FROM (${described})`)
+    return rows.map(([name = '', value = '']) => ({ name, default: value }))
+  }
+
+  /** Returns the primary and unique keys, with the names that are derived for them. */
+  async uniqueKeys({ schema, name }: TableName): Promise<Constraint[]> {
+    const rows = await this.query(`SELECT system.main.to_json(c)
+      FROM system.main.duckdb_constraints() c
+      WHERE ${IN_DATABASE} AND schema_name = ${sqlString(schema)}
+      AND table_name = ${sqlString(name)} AND constraint_type IN ('PRIMARY KEY', 'UNIQUE')`)
+    return rows.map(([text = '']) => {
+      const key = JSON.parse(text) as { constraint_type: string; constraint_column_names: string[] }
+      const kind = key.constraint_type === 'UNIQUE' ? 'u' : 'p'
+      return { name: constraintName(key), kind, columns: key.constraint_column_names }
+    })
+  }
+
+  /** Whether the parts of a name in a statement stand for the object. */
+  isNamed({ schema, name }: TableName, path: readonly string[]): boolean {
+    const [last = '', qualifier = 'main'] = path.toReversed()
+    const isDatabase =
+      path.length === 2 && schema === 'main' && isSameName(qualifier, this.database)
+    return isSameName(name, last) && (isSameName(schema, qualifier) || isDatabase)
+  }
+
+  /** @param sql a statement that has each schema's name in quotes */
+  async change(sql: string): Promise<void> {
+    await this.#run(this.#withDatabase(sql))
+  }
+
+  /** DuckDB finds `shop.orders` ambiguous if `shop` is both the database and one of its schemas. */
+  #withDatabase(sql: string): string {
+    const lexer = new SqlLexer(sql, 'duckdb')
+    let [text, copied] = ['', 0]
+    for (lexer.next(); lexer.kind !== null;) {
+      const { start } = lexer
+      const isOwn = lexer.kind === 'name' && isSameName(nameValue(lexer.text), this.database)
+      lexer.next()
+      if (!isOwn || !lexer.isMark('.')) continue
+      text += `${sql.slice(copied, start)}${sqlIdentifier(this.database)}.`
+      copied = start
+    }
+    return text + sql.slice(copied)
+  }
+}

@@ -1,0 +1,343 @@
+/** Tables that the PostgreSQL port created are dropped and renamed alike by every interface. */
+import { join } from 'node:path'
+import pg from 'pg'
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { connect } from '../../../src/client/connect.ts'
+import type { Client } from '../../../src/client/types.ts'
+import { collect } from '../../support/collect.ts'
+import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
+import { prepareFile } from '../engines/duckdb/fixtures.ts'
+
+const database = 'shop'
+const FAMILY = `CREATE TABLE parents (id serial PRIMARY KEY, name text UNIQUE);
+  CREATE TABLE children (
+    id int GENERATED ALWAYS AS IDENTITY, parent int CONSTRAINT has_parent REFERENCES parents
+      ON DELETE CASCADE, note text);
+  INSERT INTO parents DEFAULT VALUES; INSERT INTO children (parent) VALUES (1)`
+const SEQUENCES = 'SELECT sequence_name FROM duckdb_sequences() ORDER BY 1'
+const KEYS = "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'f'"
+const TRIGGERS = 'SELECT count(*), count(*) FILTER (len(columns) > 0) FROM duckdb_triggers()'
+
+let mesh: TestMesh
+let primary: NodeProcess
+let follower: NodeProcess
+let postgres: pg.Client
+let library: Client
+let forwarding: Client
+
+/** Asks the port. Returns the last statement's rows, or the error's code and constraint. */
+async function port(sql: string): Promise<string> {
+  try {
+    const results = [await postgres.query<unknown[]>({ text: sql, rowMode: 'array' })].flat()
+    return (results.at(-1)?.rows ?? []).map((row) => row.join('|')).join()
+  } catch (error) {
+    if (!(error instanceof pg.DatabaseError)) throw error
+    return `${error.code} ${error.constraint ?? error.message}`
+  }
+}
+
+async function define(sql: string): Promise<void> {
+  await postgres.query(sql)
+}
+
+async function own(sql: string, client = library): Promise<string> {
+  const rows = await collect((await client.query(sql, { database })).rows())
+  return rows.map((row) => Object.values(row).join('|')).join()
+}
+
+async function inTransaction(client: Client, statements: readonly string[]): Promise<void> {
+  await client.transaction(database, async (transaction) => {
+    for (const sql of statements) await collect((await transaction.query(sql)).rows())
+  })
+}
+
+async function overHttp(sql: string): Promise<void> {
+  const response = await fetch(new URL('/api/v1/query', String((await primary.status()).http)), {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json' },
+    body: JSON.stringify({ database, sql }),
+  })
+  expect(response.status, await response.text()).toBe(200)
+}
+
+async function byCommand(sql: string): Promise<void> {
+  expect(await primary.rdbHere(['db:query', database, sql])).toMatchObject({ code: 0 })
+}
+
+type Send = (...statements: readonly string[]) => Promise<void>
+
+function oneByOne(send: (sql: string) => Promise<unknown>): Send {
+  return async (...statements) => {
+    for (const sql of statements) await send(sql)
+  }
+}
+
+const send = oneByOne(own)
+const INTERFACES: Readonly<Record<string, Send>> = {
+  'the library': send,
+  'a transaction': (...statements) => inTransaction(library, statements),
+  'another node': oneByOne((sql) => own(sql, forwarding)),
+  'a transaction at another node': (...statements) => inTransaction(forwarding, statements),
+  HTTP: oneByOne(overHttp),
+  'rdb db:query': oneByOne(byCommand),
+  "the port in DuckDB's dialect": oneByOne((sql) =>
+    define(`SET reedbase.dialect = 'duckdb'; ${sql}; RESET reedbase.dialect`),
+  ),
+}
+
+async function startPrimary(): Promise<void> {
+  primary = await mesh.start('primary', {
+    args: ['--postgres-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0'],
+    databaseArgs: ['--db', `shop=${join(mesh.folder, 'shop.duckdb')},role=primary,threads=1`],
+  })
+  await primary.ready()
+  const address = await until('the address', async () => (await primary.status()).postgres)
+  postgres = new pg.Client(`postgres://ann@${address}/${database}`)
+  library = await connect({ dataDir: primary.dataDir })
+  await until('the primary', () =>
+    own('DROP TABLE IF EXISTS nothing').then(
+      () => true,
+      () => null,
+    ),
+  )
+  await postgres.connect()
+}
+
+beforeAll(async () => {
+  mesh = await TestMesh.create()
+  await prepareFile(join(mesh.folder, 'shop.duckdb'), [])
+  await startPrimary()
+  const seeds = (await primary.ready()).tcpMultiaddrs.slice(0, 1)
+  follower = await mesh.start('follower', { seeds, databaseArgs: ['--follow', database] })
+  await follower.ready()
+  forwarding = await connect({ dataDir: follower.dataDir })
+  await until('the copy', () =>
+    own('/*+ rdb: local-only */ SELECT 1', forwarding).catch(() => null),
+  )
+})
+
+afterEach(async () => {
+  await define('ROLLBACK; RESET ALL')
+  for (const kind of ['view', 'table', 'sequence']) {
+    const names = await own(`SELECT format('"{}"."{}"."{}"', database_name, schema_name,
+      ${kind}_name) FROM duckdb_${kind}s() WHERE schema_name IN ('main', 'shop', 'other')
+      ${kind === 'view' ? 'AND NOT internal' : ''}`)
+    for (const name of names.split(',').filter(Boolean))
+      await own(`DROP ${kind} IF EXISTS ${name} CASCADE`)
+  }
+})
+
+afterAll(async () => {
+  await Promise.all([postgres.end(), library.close(), forwarding.close()])
+  await mesh.stop()
+})
+
+describe.each(Object.entries(INTERFACES))('through %s', (_, change) => {
+  it('drops sequences and keys with their tables', async () => {
+    await define(FAMILY)
+    await change('DROP TABLE parents CASCADE')
+    expect([await own(SEQUENCES), await port(KEYS)]).toEqual(['children_id_seq', ''])
+    await change('DROP TABLE children')
+    expect(await own(SEQUENCES)).toBe('')
+    await define(FAMILY)
+    expect(await port("SELECT pg_get_serial_sequence('parents', 'id')")).toBe(
+      'public.parents_id_seq',
+    )
+    await change('DROP TABLE children', 'DROP TABLE parents')
+    expect([await own(SEQUENCES), await own(TRIGGERS)]).toEqual(['', '0|0'])
+  })
+
+  it('keeps keys and sequences through new names', async () => {
+    await define(FAMILY)
+    await change(
+      'ALTER TABLE parents RENAME TO "Родители"',
+      'ALTER TABLE "Родители" RENAME id TO "н ом"',
+      'ALTER TABLE children RENAME parent TO up',
+      'ALTER TABLE children RENAME TO kids',
+    )
+    expect(await port(KEYS)).toBe(
+      'FOREIGN KEY (up) REFERENCES "Родители"("н ом") ON DELETE CASCADE',
+    )
+    expect(await own(TRIGGERS)).toBe('5|2')
+    expect(await port('INSERT INTO kids (up) VALUES (9)')).toBe('23503 has_parent')
+    expect(await port('INSERT INTO "Родители" VALUES (1)')).toBe('23505 parents_pkey')
+    expect(await port('DELETE FROM "Родители"; SELECT count(*) FROM kids')).toBe('0')
+    await define('DROP TABLE kids, "Родители"')
+    expect([await own(SEQUENCES), await own(TRIGGERS)]).toEqual(['', '0|0'])
+  })
+
+  it('drops sequences and keys with their columns', async () => {
+    await define(FAMILY)
+    await change('ALTER TABLE children DROP id', 'ALTER TABLE children DROP COLUMN parent')
+    expect([await own(SEQUENCES), await port(KEYS), await own(TRIGGERS)]).toEqual([
+      'parents_id_seq',
+      '',
+      '0|0',
+    ])
+  })
+})
+
+it.each([
+  ['the library', own],
+  ['the port', define],
+])('drops the sequence and the key of a table that %s replaces', async (_, change) => {
+  await define(FAMILY)
+  await change('CREATE OR REPLACE TABLE children (id int)')
+  expect([await own(SEQUENCES), await own(TRIGGERS)]).toEqual(['parents_id_seq', '0|0'])
+})
+
+it('drops the keys to the tables of a dropped schema', async () => {
+  await define(`CREATE SCHEMA other; CREATE TABLE other.p (id serial PRIMARY KEY);
+    CREATE TABLE c (p int REFERENCES other.p)`)
+  await send('DROP SCHEMA other CASCADE')
+  expect(await port(KEYS)).toBe('')
+  expect(await port('ALTER TABLE c RENAME p TO q; INSERT INTO c VALUES (1) RETURNING q')).toBe('1')
+})
+
+it('changes the tables of a schema that has the name of the database', async () => {
+  await define(`CREATE SCHEMA shop; CREATE TABLE shop.p (id serial PRIMARY KEY);
+    CREATE TABLE shop.c (p int CONSTRAINT up REFERENCES shop.p)`)
+  await send('ALTER TABLE shop.shop.p RENAME TO q')
+  expect(await port('INSERT INTO shop.c VALUES (1)')).toBe('23503 up')
+  await send('DROP TABLE shop.shop.q CASCADE', 'DROP TABLE shop.shop.c')
+  expect(await own(SEQUENCES)).toBe('')
+  await define('DROP SCHEMA shop')
+})
+
+it.each(['DROP TABLE parents', 'CREATE OR REPLACE TABLE parents (id int)'])(
+  'refuses %s while a key refers to the table, and changes nothing',
+  async (sql) => {
+    await define(FAMILY)
+    await expect(own(sql)).rejects.toMatchObject({
+      code: 'ERR_SQL',
+      message: expect.stringContaining('"has_parent" of table "children"'),
+      details: { kind: 'Dependency' },
+    })
+    expect([await own(TRIGGERS), await own('SELECT id FROM parents')]).toEqual(['5|2', '1'])
+  },
+)
+
+it('changes nothing for a rollback, a failure or a plan', async () => {
+  await define(FAMILY)
+  const statements = ['DROP TABLE children', 'ALTER TABLE parents RENAME TO p', 'SELECT nothing']
+  await expect(inTransaction(library, statements)).rejects.toThrow('nothing')
+  await expect(own('ALTER TABLE children RENAME TO parents')).rejects.toThrow('parents')
+  await send('EXPLAIN DROP TABLE children', 'ALTER TABLE children DROP IF EXISTS nothing')
+  expect([await own(SEQUENCES), await own(TRIGGERS)]).toEqual([
+    'children_id_seq,parents_id_seq',
+    '5|2',
+  ])
+  expect(await port('INSERT INTO children (parent) VALUES (9)')).toBe('23503 has_parent')
+})
+
+it('enforces a key between two changes of one transaction', async () => {
+  await define(FAMILY)
+  const statements = ['ALTER TABLE children RENAME TO kids', 'UPDATE kids SET parent = 9']
+  await expect(inTransaction(library, statements)).rejects.toThrow('has_parent')
+})
+
+it("mixes with the port's own changes in one transaction", async () => {
+  const inDialect = (sql: string): string =>
+    `SET reedbase.dialect = 'duckdb'; ${sql}; RESET reedbase.dialect`
+  await define(`BEGIN; ${FAMILY}; CREATE TABLE more (parent int REFERENCES parents, a int);
+    ${inDialect('ALTER TABLE more RENAME a TO b; ALTER TABLE children RENAME note TO text')};
+    COMMIT`)
+  expect(await own(TRIGGERS)).toBe('10|4')
+  await define(`BEGIN; ${inDialect('ALTER TABLE children RENAME TO kids')};
+    ALTER TABLE kids DROP CONSTRAINT has_parent; COMMIT`)
+  expect(await own(TRIGGERS)).toBe('5|2')
+})
+
+it.each([
+  "CREATE TABLE user (id int DEFAULT nextval('t_id_seq'))",
+  `CREATE VIEW user AS SELECT nextval('main."T_ID_SEQ"')`,
+  "CREATE MACRO next_id() AS nextval('t_id_seq')",
+])('keeps a sequence after %s', async (sql) => {
+  await define('CREATE TABLE t (id serial)')
+  await send(sql, 'DROP TABLE t', 'DROP MACRO IF EXISTS next_id')
+  expect(await own(SEQUENCES)).toBe('t_id_seq')
+})
+
+it('drops a sequence whose name is in use only in another schema', async () => {
+  await define('CREATE SCHEMA other; CREATE TABLE t (id serial); CREATE TABLE other.t (id serial)')
+  await send('DROP TABLE other.t')
+  expect(await own('SELECT schema_name FROM duckdb_sequences()')).toBe('main')
+  await send('DROP SCHEMA other')
+})
+
+it("keeps the user's sequences, also one that took the place of a column's own", async () => {
+  await define(`CREATE SEQUENCE mine; CREATE TABLE t (id bigserial, n int DEFAULT nextval('mine'))`)
+  await send(
+    'ALTER TABLE t ALTER id DROP DEFAULT',
+    'DROP SEQUENCE t_id_seq',
+    'CREATE SEQUENCE t_id_seq',
+    "ALTER TABLE t ALTER id SET DEFAULT nextval('t_id_seq')",
+    'DROP TABLE t',
+  )
+  expect(await own(SEQUENCES)).toBe('mine,t_id_seq')
+})
+
+it('keeps a sequence that differs from the outdated record of an earlier release', async () => {
+  await define('CREATE TABLE t (id serial)')
+  const record = await own("SELECT comment FROM duckdb_tables() WHERE table_name = 't'")
+  await send(
+    'DROP TABLE t',
+    'CREATE SEQUENCE IF NOT EXISTS t_id_seq',
+    "CREATE TABLE t (id int DEFAULT nextval('t_id_seq'))",
+    `COMMENT ON TABLE t IS '${record}'`,
+    'DROP TABLE t',
+  )
+  expect(await own(SEQUENCES)).toBe('t_id_seq')
+})
+
+it('ends an identity with its default', async () => {
+  await define('CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY)')
+  await send('ALTER TABLE t ADD n int', 'ALTER TABLE t ALTER n TYPE bigint')
+  expect(await port('INSERT INTO t (id) VALUES (7)')).toMatch(/^428C9/)
+  await send('ALTER TABLE t ALTER id DROP DEFAULT')
+  expect(await port('INSERT INTO t (id) VALUES (7) RETURNING id')).toBe('7')
+})
+
+it('follows a key that nothing enforces', async () => {
+  const reference = `{"table":{"schema":"main","name":"p"},"columns":["id"],"onDelete":"a",
+    "onUpdate":"a","isDeferrable":false,"isDeferred":false,"keptBy":"nothing"}`
+  const key = `{"name":"up","kind":"f","columns":["p"],"reference":${reference}}`
+  await send(
+    'CREATE TABLE p (id int PRIMARY KEY)',
+    'CREATE TABLE c (p int)',
+    `COMMENT ON TABLE c IS '{"postgres":{"comment":"mine","columns":[],"constraints":[${key}],"indexes":[]}}'`,
+    'ALTER TABLE p RENAME TO q',
+    'ALTER TABLE q RENAME id TO n',
+  )
+  expect(await port(KEYS)).toBe('FOREIGN KEY (p) REFERENCES q(n) NOT VALID')
+  await send('DROP TABLE q')
+  expect([await port(KEYS), await port("SELECT obj_description('c'::regclass)")]).toEqual([
+    '',
+    'mine',
+  ])
+})
+
+it('reaches a follower, and survives a kill', async () => {
+  await define(`${FAMILY}; CREATE TABLE gone (id serial)`)
+  await inTransaction(library, ['ALTER TABLE parents RENAME TO p', 'DROP TABLE gone'])
+  await expect
+    .poll(
+      () =>
+        own(
+          `/*+ rdb: local-only */ SELECT (${SEQUENCES} DESC LIMIT 1), count(*) FROM duckdb_sequences(), p`,
+          forwarding,
+        ),
+      { timeout: 20_000 },
+    )
+    .toBe('parents_id_seq|2')
+  await Promise.all([postgres.end(), library.close()])
+  primary.child.kill('SIGKILL')
+  await primary.exited
+  await startPrimary()
+  expect([await own(SEQUENCES), await own(TRIGGERS)]).toEqual([
+    'children_id_seq,parents_id_seq',
+    '5|2',
+  ])
+  expect(await port('INSERT INTO children (parent) VALUES (9)')).toBe('23503 has_parent')
+  expect(await port('INSERT INTO p DEFAULT VALUES RETURNING id')).toBe('2')
+})
