@@ -3,7 +3,7 @@ export interface SessionErrorFields {
   readonly detail?: string
   readonly hint?: string
   /** The fields `t`, `c` and `n`: the names of the table, the column and the constraint. */
-  readonly names?: Readonly<Record<string, string>>
+  readonly names?: Readonly<Record<string, string | undefined>>
   /** Whether the session ends, because its client would go on in a state that it does not know. */
   readonly endsSession?: boolean
   /** Offset in characters from the start of the statement. */

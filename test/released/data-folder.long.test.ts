@@ -773,7 +773,7 @@ describe('the data folder and the archive of 8058bb09, whose node was killed', (
 
   it.each([
     [`INSERT INTO Käufer (name) VALUES ('east')`, { code: '42P01' }],
-    [`INSERT INTO "Käufer" (name) VALUES ('north')`, { code: '23505' }],
+    [`INSERT INTO "Käufer" (name) VALUES ('north')`, { table: 'Käufer', constraint: 'name_once' }],
     [`INSERT INTO "Käufer" VALUES (9, 'east')`, { code: '428C9' }],
     [`INSERT INTO orders (customer, stage) VALUES (1, 'lost')`, { code: '22P02' }],
     ['INSERT INTO orders (customer, amount) VALUES (99, 1)', { constraint: 'order_has_customer' }],
@@ -805,6 +805,17 @@ describe('the data folder and the archive of 8058bb09, whose node was killed', (
       { masse: 4, maße: null, achtel: null },
       { masse: null, maße: 16, achtel: '2.00' },
     ])
+  })
+
+  it('lets the library rename and drop tables with their keys and sequences', async () => {
+    const sequences = (): Promise<unknown[]> => node.rows('shop', 'FROM duckdb_sequences()')
+    const order = 'INSERT INTO orders (customer, amount) VALUES (99, 1)'
+    const before = (await sequences()).length
+    await node.rows('shop', 'ALTER TABLE "Käufer" RENAME TO buyers')
+    await expect(client.query(order)).rejects.toMatchObject({ constraint: 'order_has_customer' })
+    await node.rows('shop', 'DROP TABLE buyers CASCADE')
+    expect(await sequences()).toHaveLength(before - 1)
+    expect((await client.query("SELECT 1 FROM pg_constraint WHERE contype = 'f'")).rows).toEqual([])
   })
 
   it('converts the texts of the table converted, but not its reviews', async () => {

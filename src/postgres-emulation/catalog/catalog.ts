@@ -22,8 +22,7 @@ import { searchPathOf } from '../dialect/names/search-path.ts'
 import { ownSchemaOf } from '../dialect/own-schema.ts'
 import { Draft } from '../dialect/schema/draft.ts'
 import { probedTable, targetOf } from '../dialect/schema/source.ts'
-import { uniqueKeysOf } from '../dialect/schema/tables.ts'
-import type { Catalog, CatalogSession, StatementPlan } from './types.ts'
+import type { Catalog, CatalogSession, ChangedTable, StatementPlan } from './types.ts'
 
 /** The engines that the sessions of a node share, by their database. */
 const shared = new WeakMap<EmulationInspection, Map<string, CatalogEngine>>()
@@ -100,15 +99,14 @@ class SessionCatalog implements Catalog {
     return readObjects(await (own ?? this.#ask((engine) => engine.definitions(query))))
   }
 
-  async findKey(sql: string, columns: string): Promise<{ table: string; name: string } | null> {
+  async changedTable(sql: string, withOthers: boolean): Promise<ChangedTable | null> {
     const target = targetOf(sql)
     if (target === null) return null
-    const query = objectsQuery([...TABLE_LISTS, 'indexes'], target.slice(-1))
+    const names = withOthers ? undefined : target.slice(-1)
+    const query = objectsQuery([...TABLE_LISTS, 'indexes'], names)
     const draft = new Draft(readObjects(await this.#ask((engine) => engine.definitions(query))))
     const table = draft.find(draft.dottedName(target))
-    const name =
-      table && uniqueKeysOf(table).find((key) => key.columns.join(', ') === columns)?.name
-    return table === undefined || name === undefined ? null : { table: table.name, name }
+    return table === undefined ? null : { table, tables: draft.tables }
   }
 
   async publicSchema(): Promise<string> {

@@ -1,4 +1,5 @@
 /** The interface between a session and PostgreSQL's catalogue for databases of other engines. */
+import type { Table } from '../../sql/schema/table.ts'
 import type { QueryValue } from '../../query-protocol/core/query-value.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { RowColumn } from '../../postgres-protocol/wire/server-messages.ts'
@@ -48,6 +49,12 @@ export interface CatalogSession {
 }
 
 /** The catalogue as one session uses it. `openCatalog` creates one cheaply. */
+export interface ChangedTable {
+  readonly table: Table
+  /** The tables that were listed, including `table`. */
+  readonly tables: readonly Table[]
+}
+
 export interface Catalog {
   /** Lists objects as the session's transaction sees them. */
   objects(query: string): Promise<EngineObjects>
@@ -70,8 +77,8 @@ export interface Catalog {
    * report `text`, which saves them a look at the table.
    */
   withDeclaredTypes(sql: string, columns: readonly RowColumn[]): Promise<readonly RowColumn[]>
-  /** Finds the committed unique key on these columns of the table that a statement changes. */
-  findKey(sql: string, columns: string): Promise<{ table: string; name: string } | null>
+  /** Finds the committed table whose rows a statement changes. `withOthers` lists all tables. */
+  changedTable(sql: string, withOthers: boolean): Promise<ChangedTable | null>
   /** @throws MeshError ERR_SQL, ERR_QUERY_CANCELLED, ERR_OVERLOADED */
   query(
     plan: StatementPlan,

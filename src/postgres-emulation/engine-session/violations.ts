@@ -1,5 +1,6 @@
 /** Words violated constraints as PostgreSQL does, because frameworks read these errors. */
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
+import { nameValue } from '../../sql/quoting.ts'
 
 export interface Violation {
   readonly code: string
@@ -7,11 +8,14 @@ export interface Violation {
   readonly detail?: string | undefined
   /** The fields `t`, `c` and `n`: the names of the table, the column and the constraint. */
   readonly names: ReportFields
-  /** The columns of a duplicate key, joined by commas. */
-  readonly columns?: string
 }
 
 type Read = (found: readonly string[]) => Violation
+
+/** A name as DuckDB writes it in an error. Versions before 2.0 never put it in quotes. */
+const NAME = '(?:"[^"]*")+|[^".]+?'
+/** Begins the error of a check, and captures the table. The expression follows. */
+export const FAILED_CHECK = String.raw`^Constraint Error: CHECK constraint failed on table (${NAME}) with expression CHECK\(`
 
 /** Errors of DuckDB, and those that the checks and triggers of catalog/schema raise. */
 const FORMS: ReadonlyArray<readonly [RegExp, Read]> = [
@@ -33,35 +37,40 @@ const FORMS: ReadonlyArray<readonly [RegExp, Read]> = [
     ([, type]) => ({ code: '22001', message: `value too long for type ${type}`, names: {} }),
   ],
   [
-    /^Constraint Error: CHECK constraint failed on table "?(.*?)"? with .*Error: .*new row violates check constraint \\?"(.*?)\\?"/s,
-    ([, t, n]) => ({
-      code: '23514',
-      message: `new row for relation "${t}" violates check constraint "${n}"`,
-      names: { t, n },
-    }),
+    // The name is read from the check's expression, because the error after it has JSON's escapes.
+    new RegExp(
+      String.raw`${FAILED_CHECK}.*\('new row violates check constraint "((?:[^']|'')*)"'\)\) ELSE true END\) \(Error: .*new row violates check constraint `,
+      's',
+    ),
+    ([, table = '', name = '']) => checkViolation(unquoted(table), name.replaceAll("''", "'")),
   ],
   [
     /^(?:Constraint Error: CHECK .*Error|Invalid Input Error): ([^"\n]* is not supported by DuckDB)/s,
     ([, message = '']) => ({ code: '0A000', message, names: {} }),
   ],
   [
-    /^Constraint Error: NOT NULL constraint failed: "?([^.\n]*?)"?\."?(.*?)"?$/,
-    ([, t, c]) => ({
-      code: '23502',
-      message: `null value in column "${c}" of relation "${t}" violates not-null constraint`,
-      names: { t, c },
-    }),
+    new RegExp(String.raw`^Constraint Error: NOT NULL constraint failed: (${NAME})\.(${NAME})$`),
+    (found) => {
+      const [, t, c] = found.map(unquoted)
+      return {
+        code: '23502',
+        message: `null value in column "${c}" of relation "${t}" violates not-null constraint`,
+        names: { t, c },
+      }
+    },
   ],
   [
     /^Constraint Error: Duplicate key "(.*)" violates (?:unique|primary key) constraint/s,
     ([, key = '']) => {
-      const pairs = key.split(/, (?=\w+: )/).map((pair) => /^(.*?): (.*)$/s.exec(pair) ?? [])
+      // This guesses where names begin. violated-constraints.ts knows them, if it finds the table.
+      const pairs = key
+        .split(/, (?=[\p{L}\p{M}\p{N}_]+: )/u)
+        .map((pair) => /^(.*?): (.*)$/s.exec(pair) ?? [])
       const [columns = '', values] = [1, 2].map((at) => pairs.map((pair) => pair[at]).join(', '))
       return {
         code: '23505',
         message: 'duplicate key value violates unique constraint',
         detail: `Key (${columns})=(${values}) already exists.`,
-        columns,
         names: {},
       }
     },
@@ -75,4 +84,13 @@ export function readViolation(message: string): Violation | null {
     if (found !== null) return read(found)
   }
   return null
+}
+
+export function checkViolation(table: string, constraint: string): Violation {
+  const message = `new row for relation "${table}" violates check constraint "${constraint}"`
+  return { code: '23514', message, names: { t: table, n: constraint } }
+}
+
+export function unquoted(name: string): string {
+  return name.startsWith('"') ? nameValue(name) : name
 }

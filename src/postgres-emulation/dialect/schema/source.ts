@@ -34,12 +34,22 @@ export function nextParentheses(text: StatementText, start: number): string {
 
 const HEAD_CHARACTERS = 4096
 
-/** Returns the parts of the table's name in an INSERT or UPDATE; null for other statements. */
+/** Returns the parts of the table's name in a change of rows; null for other statements. */
 export function targetOf(sql: string): string[] | null {
   const text = new StatementText(sql.slice(0, HEAD_CHARACTERS))
-  const at = { insert: 2, update: 1 }[text.text(0)]
-  if (at === undefined) return null
-  return text.text(at + 1) === '.' ? [text.text(at), text.text(at + 2)] : [text.text(at)]
+  const at = { insert: 2, update: 1, delete: 2, merge: 2 }[text.text(0)]
+  return at === undefined ? null : tableAt(text, at)
+}
+
+/** Returns the parts of the name that begins at a token, folded as PostgreSQL does. */
+function tableAt(text: StatementText, at: number): string[] {
+  const parts = text.text(at + 1) === '.' ? [at, at + 2] : [at]
+  return parts.map((part) => decoded(text.text(part)))
+}
+
+/** The text of a token holds the bytes of its UTF-8. */
+function decoded(bytes: string): string {
+  return Buffer.from(bytes, 'latin1').toString()
 }
 
 /** The ways to ask for one row or none, with which programs read the types of a table's columns. */
@@ -49,11 +59,10 @@ const PROBE_END = /^(?:where (?:false|\d = \d) ?)?(?:limit [01])?$/
 export function probedTable(sql: string): string[] | null {
   if (sql.length > 300 || !/^\s*select\s+\*\s+from\s[^$]*\b(?:[01]|false)\s*$/i.test(sql))
     return null
-  const words = new StatementText(sql).tokens.slice(3).map(({ text }) => text)
-  const name = words.splice(0, words[1] === '.' ? 3 : 1)
-  return words.length > 0 && PROBE_END.test(words.join(' '))
-    ? name.filter((_, at) => at !== 1)
-    : null
+  const text = new StatementText(sql)
+  const name = tableAt(text, 3)
+  const words = text.tokens.slice(2 + 2 * name.length).map((token) => token.text)
+  return words.length > 0 && PROBE_END.test(words.join(' ')) ? name : null
 }
 
 /** Returns a name as it is spelled, without its quotes. */
@@ -66,9 +75,6 @@ export function nameAt(text: StatementText, at: number): string {
 
 /** Returns the tokens of a statement that name the column. */
 export function usesIn(text: StatementText, column: string): number[] {
-  const decoded = text.tokens.map((token) => ({
-    ...token,
-    text: Buffer.from(token.text, 'latin1').toString(),
-  }))
-  return usesOf(decoded, column)
+  const tokens = text.tokens.map((token) => ({ ...token, text: decoded(token.text) }))
+  return usesOf(tokens, column)
 }

@@ -36,7 +36,7 @@ import { TemporaryTables } from '../../temporary-tables/temporary-tables.ts'
 import { LockWork } from '../locks/lock-work.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { UNTRANSLATED_MARK } from '../../../sql/table-record.ts'
-import { readViolation } from '../violations.ts'
+import { namedViolation, readClue } from '../violated-constraints.ts'
 import { MeshTransaction } from './mesh-transaction.ts'
 import { NO_ROWS, OpenCursors } from './open-cursors.ts'
 import { SchemaWork } from './schema-work.ts'
@@ -580,7 +580,7 @@ export class MeshWork {
       }
       return await (this.#schema?.send(dispatch) ?? dispatch(''))
     } catch (error) {
-      throw errorOfPlan(await this.#withKeyName(error, resolved), plan)
+      throw errorOfPlan(await this.#withConstraintName(error, resolved), plan)
     } finally {
       if (changesTables) {
         this.#catalog.handleChange()
@@ -602,15 +602,12 @@ export class MeshWork {
     return await this.#transaction.execute({ ...request, hints: strict }, signal)
   }
 
-  /** Adds the name of a violated key to the error, because DuckDB names only its columns. */
-  async #withKeyName(error: unknown, sql: string): Promise<unknown> {
-    const violation = error instanceof MeshError ? readViolation(error.message) : null
-    if (violation?.columns === undefined) return error
-    const { code, message, detail = '', columns } = violation
-    const key = await this.#catalog.findKey(sql, columns)
-    if (key === null) return error
-    const names = { t: key.table, n: key.name }
-    return new SessionError(code, `${message} "${key.name}"`, { detail, names })
+  /** Adds the name of a violated constraint to an error in which DuckDB only describes it. */
+  async #withConstraintName(error: unknown, sql: string): Promise<unknown> {
+    const clue = error instanceof MeshError ? readClue(error.message) : null
+    if (clue === null) return error
+    const changed = await this.#catalog.changedTable(sql, clue.kind === 'still referenced')
+    return (changed && namedViolation(clue, changed)) ?? error
   }
 
   /** Buffers all open results, because a transaction runs one statement at a time. */
