@@ -50,8 +50,8 @@ export function silentDifference(written: WrittenFile, read: ReadFile): string |
     readRows.splice(damage.row, Number(readRows.length === rows.length))
     rows.splice(damage.row, 1)
   }
-  // A last line without values may be a row of nulls or nothing. A warning must name it.
-  const isLastNamed = doubts.some(({ kind }) => kind === 'line-below-table')
+  // A last line without values may be a row of nulls or nothing. A notice must name it.
+  const isLastNamed = read.notices.some(({ kind }) => kind === 'line-below-table')
   while (isLastNamed && rows.length > readRows.length && rows.at(-1)?.join('') === '') rows.pop()
   if (rows.length !== readRows.length) return `${rows.length} rows came back as ${readRows.length}`
   for (const index of compared) {

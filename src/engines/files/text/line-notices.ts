@@ -117,6 +117,12 @@ const WORDINGS = {
     finding: 'left out for having no values, but may be a row of nulls',
     nextStep: 'Set footer of the table to the number of lines below its last row, or to 0.',
   },
+  'bare-delimiters': {
+    kind: 'line-below-table',
+    finding: 'left out for having only delimiters',
+    nextStep: 'To read such a line as a row of nulls, set footer of the table to 0.',
+    isHarmless: true,
+  },
   'cut-line': {
     finding: 'has no line end, and its last cell looks cut short',
     nextStep: 'Copy the whole file again, or add a line end if the line is complete.',

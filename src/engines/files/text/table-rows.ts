@@ -285,7 +285,11 @@ export class TableRows {
     if (valueless === null) return
     if (footer !== undefined || this.#last === null || !this.#hasNulls.includes(false))
       this.#releaseValueless()
-    else this.#lines.add('line-below-table', valueless.first, valueless.last)
+    else {
+      // In a file of one column, a single null is enough to make an empty line.
+      const kind = this.#layout.width === 1 ? 'line-below-table' : 'bare-delimiters'
+      this.#lines.add(kind, valueless.first, valueless.last)
+    }
   }
 
   #endsWithTotal(): boolean {

@@ -18,6 +18,12 @@ function read(text: string, settings: TableSettings = {}): { table: string[]; do
 }
 
 describe('a last row', () => {
+  it('of bare delimiters is left out without a doubt, unless footer is 0', () => {
+    const text = 'a,b,c\nx,1,2\ny,3,4\n,,\n'
+    expect(read(text)).toEqual({ table: ['a|b|c', 'x|1|2', 'y|3|4'], doubts: [] })
+    expect(read(text, { footer: 0 }).table.at(-1)).toBe('||')
+  })
+
   it.each([
     'a,q,v\nA,10,600.25\nB,4,40.50\nAccount Total,,640.75',
     'd,a,v\n11/21/2023,Buy,-600.00\n10/31/2023,Fee,40.50\n10/17/2023,Sell,900\nMoves Total,,340.50',
