@@ -151,6 +151,28 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
       expect((await judge.port.ask('INSERT INTO u (n) VALUES (7)')).code).toBe('428C9')
     }))
 
+  it('refuses the field 0 of split_part, and a text that is no label of an enum', () =>
+    withJudge(server, async (judge) => {
+      await judge.prepare(`CREATE TYPE mood AS ENUM ('sad', 'glad');
+        CREATE TABLE t (m mood, s text, n int); INSERT INTO t VALUES ('sad', 'a,b', 0), (NULL, NULL, 0)`)
+      await expectEqual(
+        judge,
+        "SELECT split_part(s, ',', n + 2), split_part(s, '', 1), m = 'sad' FROM t",
+        "SELECT split_part(s, ',', n) FROM t WHERE s IS NULL",
+        "SELECT count(*) FROM t WHERE m = 'glad'",
+      )
+      for (const [sql, code] of [
+        ["SELECT split_part('a,b', ',', 0)", '22023'],
+        ["SELECT split_part(s, ',', n) FROM t", '22023'],
+        ["SELECT count(*) FROM t WHERE m = 'mad'", '22P02'],
+        ["SELECT count(*) FROM t WHERE 'mad' <> m", '22P02'],
+        ["SELECT count(*) FROM t WHERE m IN ('sad', 'mad')", '22P02'],
+        ["DELETE FROM t WHERE m <> 'mad'", '22P02'],
+      ] as const)
+        for (const side of [judge.postgres, judge.port])
+          expect.soft((await side.ask(sql)).code, sql).toBe(code)
+    }))
+
   it('translates statements that are too long for the parser', () =>
     withJudge(server, async (judge) => {
       const ids = Array.from({ length: 3000 }, (_, id) => id)

@@ -89,7 +89,9 @@ export function asLabels(values: readonly Value[], isOrdering: boolean, context:
       engine.includes(sqlString(value.constant.text))
     if (isOrdering && !isLabel) throw new NotPostgres('a text that is no label')
     const text = convert(value, TEXT, context)
-    return isOrdering ? { sql: `cast_to_type(${text.sql}, ${typed.sql})`, type: typed.type } : text
+    // The cast fails for a text that is no label, where DuckDB would only find it unequal.
+    const isCast = isOrdering || (!isLabel && !context.isStored)
+    return isCast ? { sql: `cast_to_type(${text.sql}, ${typed.sql})`, type: typed.type } : text
   })
 }
 

@@ -22,6 +22,17 @@ function substring({ args, context }: Call): string {
   return fill(template, ...args.map(({ sql }) => sql))
 }
 
+/** DuckDB splits at each character if the delimiter is empty, and has an empty field 0. */
+function splitPart({ args }: Call): string {
+  const [, delimiter, position] = args
+  const mayBeEmpty = (delimiter.constant?.text ?? '') === ''
+  const mayBeZero = Number(position.constant?.text ?? 0) === 0
+  const part = `split_part($1, ${mayBeEmpty ? "CASE WHEN $2 = '' THEN chr(0) ELSE $2 END" : '$2'}, $3)`
+  const isZero = '$3 = 0 AND $1 IS NOT NULL AND $2 IS NOT NULL'
+  const checked = `CASE WHEN ${isZero} THEN error('field position must not be zero') ELSE ${part} END`
+  return fill(mayBeZero ? checked : part, ...args.map(({ sql }) => sql))
+}
+
 function concat({ name, args, context }: Call): string {
   return `${name}(${listSql(args.map((each) => textOf(each, context)))})`
 }
@@ -102,13 +113,7 @@ export const TEXT_RULES: Rules = {
       `CASE WHEN $3 = '' AND $2 > length($1) THEN $1 ELSE ${name}($1, $2, $3) END`,
       ...[text.sql, length.sql, padding.sql],
     ),
-  split_part: ({ args }) =>
-    (args[1].constant?.text ?? '') === ''
-      ? fill(
-          "split_part($1, CASE WHEN $2 = '' THEN chr(0) ELSE $2 END, $3)",
-          ...args.map(({ sql }) => sql),
-        )
-      : `split_part(${listSql(args)})`,
+  split_part: splitPart,
   'string_to_array (text,text)':
     "CASE WHEN $1 = '' THEN [] ELSE string_split($1, CASE WHEN $2 = '' THEN chr(0) ELSE coalesce($2, '') END) END",
   sha256: 'from_hex(sha256($1))',
