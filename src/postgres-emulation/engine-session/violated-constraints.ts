@@ -1,6 +1,6 @@
 /**
  * Finds the constraint that DuckDB describes in an error without naming it. DuckDB writes a key as
- * `a: 1, b: 2`, with no quotes around names or values, so only the table's keys can tell them apart.
+ * `a: 1, b: 2`, with no quotes around names or values, so it takes the keys to split it.
  */
 import { SessionError } from '../../postgres-protocol/session-error.ts'
 import { foreignKeysOf } from '../../sql/schema/foreign-keys.ts'
@@ -8,10 +8,11 @@ import { isSameName, isSameTable, type Table } from '../../sql/schema/table.ts'
 import { quoteName } from '../catalog/object-names.ts'
 import type { ChangedTable } from '../catalog/types.ts'
 import { uniqueKeysOf } from '../dialect/schema/tables.ts'
-import { checkViolation, FAILED_CHECK, unquoted, type Violation } from './violations.ts'
+import { checkViolation, FAILED_CHECK, guessedKey, unquoted, type Violation } from './violations.ts'
 
 const CLUES = {
-  duplicate: /^Constraint Error: Duplicate key "(.*)" violates (?:unique|primary key) constraint/s,
+  'primary key': /^Constraint Error: Duplicate key "(.*)" violates primary key constraint/s,
+  'unique key': /^Constraint Error: Duplicate key "(.*)" violates unique constraint/s,
   /** Two rows of one statement have the same key. DuckDB writes only its values. */
   'duplicate values':
     /^Constraint Error: PRIMARY KEY or UNIQUE constraint violation: duplicate key "(.*)"$/s,
@@ -51,13 +52,9 @@ export function namedViolation(clue: Clue, changed: ChangedTable): SessionError 
 function candidates({ kind, text, table: named }: Clue, changed: ChangedTable): Violation[] {
   const { table, tables } = changed
   switch (kind) {
-    case 'duplicate': {
-      // A key on (a) would take `1, b: 2` for its value, so the longest key comes first.
-      const keys = uniqueKeysOf(table).toSorted((a, b) => b.columns.length - a.columns.length)
-      return keys
-        .flatMap((key) => valuesIn(text, key.columns).map((each) => duplicate(table, key, each)))
-        .slice(0, 1)
-    }
+    case 'primary key':
+    case 'unique key':
+      return duplicates(table, text, kind === 'primary key')
     case 'duplicate values':
       // An index that keeps only some rows unique could be the violated one, too.
       if (table.indexes.some(({ isUnique, predicate }) => isUnique && predicate !== null)) return []
@@ -89,6 +86,23 @@ function candidates({ kind, text, table: named }: Clue, changed: ChangedTable): 
         .filter(({ expression }) => expression === text && isSameName(table.name, named ?? ''))
         .map(({ name }) => checkViolation(table.name, name))
   }
+}
+
+function duplicates(table: Table, text: string, isPrimary: boolean): Violation[] {
+  const primary = table.constraints.find(({ kind }) => kind === 'p')
+  const keys = uniqueKeysOf(table).filter((key) => (key === primary) === isPrimary)
+  // A key on (a) would take `1, b: 2` for its value, so the longest key comes first.
+  const [fitting] = keys
+    .toSorted((a, b) => b.columns.length - a.columns.length)
+    .flatMap((key) => valuesIn(text, key.columns).map((values) => duplicate(table, key, values)))
+  if (fitting !== undefined) return [fitting]
+  // DuckDB keeps writing the former name of a renamed column, until it opens the file again.
+  const { columns, values } = guessedKey(text)
+  const isFormer = (name: string): boolean =>
+    !name.includes('(') && !table.columns.some((column) => column.name === name)
+  const fits = (key: readonly string[]): boolean =>
+    key.length === columns.length && columns.every((name, at) => name === key[at] || isFormer(name))
+  return keys.filter((key) => fits(key.columns)).map((key) => duplicate(table, key, values))
 }
 
 function duplicate(

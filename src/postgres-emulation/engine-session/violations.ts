@@ -62,15 +62,11 @@ const FORMS: ReadonlyArray<readonly [RegExp, Read]> = [
   [
     /^Constraint Error: Duplicate key "(.*)" violates (?:unique|primary key) constraint/s,
     ([, key = '']) => {
-      // This guesses where names begin. violated-constraints.ts knows them, if it finds the table.
-      const pairs = key
-        .split(/, (?=[\p{L}\p{M}\p{N}_]+: )/u)
-        .map((pair) => /^(.*?): (.*)$/s.exec(pair) ?? [])
-      const [columns = '', values] = [1, 2].map((at) => pairs.map((pair) => pair[at]).join(', '))
+      const { columns, values } = guessedKey(key)
       return {
         code: '23505',
         message: 'duplicate key value violates unique constraint',
-        detail: `Key (${columns})=(${values}) already exists.`,
+        detail: `Key (${columns.join(', ')})=(${values}) already exists.`,
         names: {},
       }
     },
@@ -93,4 +89,13 @@ export function checkViolation(table: string, constraint: string): Violation {
 
 export function unquoted(name: string): string {
   return name.startsWith('"') ? nameValue(name) : name
+}
+
+/** Splits DuckDB's `a: 1, b: 2` without knowing the columns. It takes each name for one word. */
+export function guessedKey(key: string): { columns: string[]; values: string } {
+  const pairs = key.split(/, (?=[\p{L}\p{M}\p{N}_]+: )/u).map((pair) => pair.split(': '))
+  return {
+    columns: pairs.map(([name = '']) => name),
+    values: pairs.map(([, ...value]) => value.join(': ')).join(', '),
+  }
 }

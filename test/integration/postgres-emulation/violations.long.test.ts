@@ -90,4 +90,11 @@ describe("under PostgreSQL's rules", () => {
     await expectViolation(`INSERT INTO ${child} VALUES ('v', 9)`, key)
     await expectViolation(`DELETE FROM ${parent}`, key)
   })
+
+  it('names a key whose column has been renamed', async () => {
+    await define(`CREATE TABLE r (id serial PRIMARY KEY, a int UNIQUE, b int, UNIQUE (b, id));
+      INSERT INTO r VALUES (1, 1, 1); ALTER TABLE r RENAME a TO ä; ALTER TABLE r RENAME id TO n`)
+    await expectViolation('INSERT INTO r VALUES (1, 2, 2)', { constraint: 'r_pkey' })
+    await expectViolation('INSERT INTO r VALUES (2, 1, 2)', { constraint: 'r_a_key' })
+  })
 })
