@@ -236,6 +236,21 @@ it('enforces a key between two changes of one transaction', async () => {
   await expect(inTransaction(library, statements)).rejects.toThrow('has_parent')
 })
 
+it('follows a deferrable key of a table to itself, between changes of its rows', async () => {
+  await define(`CREATE TABLE t (id serial PRIMARY KEY,
+    up int CONSTRAINT up REFERENCES t DEFERRABLE INITIALLY DEFERRED); INSERT INTO t VALUES (1, 1)`)
+  await inTransaction(library, [
+    'INSERT INTO t VALUES (2, 1)',
+    'ALTER TABLE t RENAME id TO n',
+    'ALTER TABLE t RENAME TO u',
+    'INSERT INTO u VALUES (3, 2)',
+  ])
+  expect(await port('INSERT INTO u VALUES (4, 5); INSERT INTO u VALUES (5, 4)')).toBe('')
+  expect(await port('DELETE FROM u WHERE n = 2')).toBe('23503 up')
+  await send('DROP TABLE u')
+  expect(await own(SEQUENCES)).toBe('')
+})
+
 it("mixes with the port's own changes in one transaction", async () => {
   const inDialect = (sql: string): string =>
     `SET reedbase.dialect = 'duckdb'; ${sql}; RESET reedbase.dialect`

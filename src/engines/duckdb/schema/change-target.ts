@@ -15,7 +15,7 @@ export interface ChangeTarget {
   readonly isCascade: boolean
 }
 
-/** Returns null for a statement that leaves all existing tables and sequences as they are. */
+/** Returns null for a statement that cannot outdate a record, such as one that only adds. */
 export function readChangeTarget(sql: string): ChangeTarget | null {
   const all = outlineSql(sql).tokens
   const prefix = explainPrefix(all)
@@ -40,6 +40,7 @@ export function readChangeTarget(sql: string): ChangeTarget | null {
   const path = [nameOf(sql, tokens[at++])]
   for (; tokens[at]?.kind === 'mark' && tokens[at]?.text === '.'; at += 2)
     path.push(nameOf(sql, tokens[at + 1]))
+  if (isAlter && take('ADD')) return null
   const isRename = isAlter && take('RENAME')
   const removesName = !isAlter || isRename || take('DROP')
   return { kind, path, isAlter, isRename, removesName, isCascade }

@@ -20,6 +20,7 @@ import {
   followColumns,
   keepKeyNames,
   type LostKey,
+  referencesTo,
   renameTable,
 } from './record-edits.ts'
 import type { StoredColumn, StoredSchema, StoredTable } from './stored-schema.ts'
@@ -61,7 +62,7 @@ export class FollowedChange {
     this.#before = before
   }
 
-  /** Call it before the statement. Returns null if no table has a record. */
+  /** Call it before the statement. Returns null if it cannot concern a record. */
   static async begin(
     stored: StoredSchema,
     triggers: KeyTriggers,
@@ -69,11 +70,13 @@ export class FollowedChange {
   ): Promise<FollowedChange | null> {
     const tables = await stored.tables()
     if (tables.every(({ record }) => record === null)) return null
+    const table =
+      target.kind === 'TABLE' ? tables.find((each) => stored.isNamed(each, target.path)) : undefined
+    const isPlain = table?.record === null && referencesTo(tables, table).length === 0
+    if (isPlain && !target.isCascade) return null
     const records = new Map(tables.map((table) => [table, JSON.stringify(table.record)]))
     const enforcedKeys = await triggers.enforcedKeys(stored, tables)
     const keyedTables = withKeys(tables, enforcedKeys)
-    const table =
-      target.kind === 'TABLE' ? tables.find((each) => stored.isNamed(each, target.path)) : undefined
     const lifted = target.removesName ? table : undefined
     if (lifted !== undefined) await triggers.lift(stored, keyedTables, lifted)
     const altered =

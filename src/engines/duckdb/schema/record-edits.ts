@@ -74,7 +74,7 @@ function refersTo({ reference }: Constraint, table: TableName): boolean {
   return reference !== undefined && isSameTable(reference.table, table)
 }
 
-function referencesTo(tables: readonly StoredTable[], table: TableName): Reference[] {
+export function referencesTo(tables: readonly StoredTable[], table: TableName): Reference[] {
   return tables
     .flatMap(({ record }) => record?.constraints ?? [])
     .flatMap((key) => (key.reference !== undefined && refersTo(key, table) ? key.reference : []))
