@@ -35,7 +35,8 @@ import type { Description, Opened, Work, WorkResults } from '../machine/work.ts'
 import { TemporaryTables } from '../../temporary-tables/temporary-tables.ts'
 import { LockWork } from '../locks/lock-work.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
-import { readViolation } from '../violations.ts'
+import { UNTRANSLATED_MARK } from '../../../sql/table-record.ts'
+import { namedViolation, readClue } from '../violated-constraints.ts'
 import { MeshTransaction } from './mesh-transaction.ts'
 import { NO_ROWS, OpenCursors } from './open-cursors.ts'
 import { SchemaWork } from './schema-work.ts'
@@ -577,7 +578,8 @@ export class MeshWork {
       if (plan.kind === 'catalog')
         return await this.#catalog.query({ ...plan, sql: ask(plan.sql) }, parameters, signal)
       const isMarked = this.#transaction === null && verb !== 'SELECT' && this.#isSerializable
-      const text = isMarked ? `${plan.sql}\n${SERIALIZABLE_MARK}` : plan.sql
+      const own = changesTables && this.#catalog.isDuckDb ? plan.sql + UNTRANSLATED_MARK : plan.sql
+      const text = isMarked ? `${own}\n${SERIALIZABLE_MARK}` : own
       const hints = { ...this.#lockHints, ...this.#settings.hintsOf(hinted) }
       const strict = this.#settings.strictHintOf(hinted)
       const dispatch = (mark: string): Promise<QueryResponse> => {
@@ -591,7 +593,7 @@ export class MeshWork {
       }
       return await (this.#schema?.send(dispatch) ?? dispatch(''))
     } catch (error) {
-      throw errorOfPlan(await this.#withKeyName(error, resolved), plan)
+      throw errorOfPlan(await this.#withConstraintName(error, resolved), plan)
     } finally {
       if (changesTables) {
         this.#catalog.handleChange()
@@ -613,15 +615,12 @@ export class MeshWork {
     return await this.#transaction.execute({ ...request, hints: strict }, signal)
   }
 
-  /** Adds the name of a violated key to the error, because DuckDB names only its columns. */
-  async #withKeyName(error: unknown, sql: string): Promise<unknown> {
-    const violation = error instanceof MeshError ? readViolation(error.message) : null
-    if (violation?.columns === undefined) return error
-    const { code, message, detail = '', columns } = violation
-    const key = await this.#catalog.findKey(sql, columns)
-    if (key === null) return error
-    const names = { t: key.table, n: key.name }
-    return new SessionError(code, `${message} "${key.name}"`, { detail, names })
+  /** Adds the name of a violated constraint to an error in which DuckDB only describes it. */
+  async #withConstraintName(error: unknown, sql: string): Promise<unknown> {
+    const clue = error instanceof MeshError ? readClue(error.message) : null
+    if (clue === null) return error
+    const changed = await this.#catalog.changedTable(sql, clue.kind === 'still referenced')
+    return (changed && namedViolation(clue, changed)) ?? error
   }
 
   /** Buffers all open results, because a transaction runs one statement at a time. */
