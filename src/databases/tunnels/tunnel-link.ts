@@ -41,7 +41,7 @@ export class TunnelLink implements ServerLink {
   isWanted: boolean
   /** A cancel request may be in flight, so the connection must not pass to another session. */
   isCancelled = false
-  /** The connection has left the peer's pool, and returns to it only by a release. */
+  /** The connection has left the peer's pool. Older peers take it back only at a release. */
   wasPinned = false
   readonly isForSession: boolean
   /** The connection goes back as soon as the session has asked the server for its state. */
@@ -106,7 +106,7 @@ export class TunnelLink implements ServerLink {
     const yields = this.isWanted || slot.isWanted() || (isReplaced && !mayHaveTraces)
     const parkedMs = yields ? graceMs : unwantedMs
     this.#keptUntilMs = nowMs + graceMs
-    if (this.#isDue || this.wasPinned) this.#giveBack()
+    if (this.#isDue || (this.wasPinned && !isProcessKnown)) this.#giveBack()
     // Nobody else can use an unpooled connection, so it stays until the peer asks for it.
     else if (this.#isUnpooled && !this.isWanted) this.#parkedUntilMs = Infinity
     else this.#keepUntil(nowMs + parkedMs, nowMs)
@@ -160,7 +160,8 @@ export class TunnelLink implements ServerLink {
   reclaim(): boolean {
     if (this.#parkedUntilMs === null || (this.#isUnpooled && !this.isWanted)) return false
     this.#keepUntil(this.#keptUntilMs)
-    return this.#isDue
+    // A pin has freed the slot already.
+    return this.#isDue && (this.#deps.isScarce || !this.wasPinned)
   }
 
   handleLost(loss: LinkLoss): void {

@@ -193,6 +193,19 @@ describe.skipIf(postgresBin === null)('session state', () => {
       await until('the lock to end', async () => (await locks()) === '0')
     })
 
+    it('leaves a known process with its client after a pin, until others need it', async () => {
+      const worker = await open(node)
+      const pid = await ask(worker, 'SELECT pg_backend_pid()')
+      await ask(worker, 'SELECT pg_advisory_lock(1)')
+      await ask(worker, 'SELECT pg_advisory_unlock(1)')
+      await ask(worker, 'SELECT 1')
+      // A connection that has passed on was reset.
+      const last = `SELECT query FROM pg_stat_activity WHERE pid = ${String(pid)}`
+      expect(await server.sql(last)).toBe('SELECT 1')
+      expect(await ask(worker, 'SELECT pg_backend_pid()')).toBe(pid)
+      expect(await ask(await open(node), 'SELECT 2')).toBe(2)
+    })
+
     it('gives each client its own lastval()', async () => {
       const several = await Promise.all([1, 2, 3].map(() => open(node)))
       await Promise.all(

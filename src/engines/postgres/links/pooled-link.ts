@@ -263,6 +263,9 @@ export class PooledLink implements ServerLink, Holder, SocketUser {
 
   unpin(): void {
     this.#isPinned = false
+    // A session at another node never parks the connection here, and may keep it for its process.
+    const isRemote = this.receiver.handleWanted !== undefined
+    if (isRemote && !this.#isOver && this.isDetached) this.#deps.pool.reattach(this.on)
   }
 
   get isDetached(): boolean {
