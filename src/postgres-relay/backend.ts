@@ -64,6 +64,8 @@ export class Backend {
   #isClosed = false
   /** The database of the last connection. It can be dropped while the session has none. */
   #database: DatabaseIdentity | null = null
+  /** The version of the database's pauses at that time. */
+  #pause = 0
   /** When and at which node the server of the session failed; null once it has another. */
   #failure: { readonly atMs: number; readonly peerId: string } | null = null
   /** Null unless the session waits for a replica. */
@@ -158,13 +160,9 @@ export class Backend {
   #attach(link: ServerLink, need: Need): boolean {
     const { routes, translator, delivery } = this.#deps
     assert(this.link === null, 'a session uses one connection at a time')
-    const { database } = link.state
-    if (database !== null && !routes.isAtWorker) {
-      if (database.name === this.#database?.name && database.oid !== this.#database.oid) {
-        link.release('clean')
-        return false
-      }
-      this.#database = database
+    if (this.#isReplaced(link.state.database)) {
+      link.release('clean')
+      return false
     }
     this.link = link
     this.need = need
@@ -177,6 +175,17 @@ export class Backend {
     if (this.#failure !== null) this.#report('session-moved', this.#failure.peerId)
     this.#failure = null
     return true
+  }
+
+  /** Records the database of a new connection. Whoever pauses it wants its clients to go on. */
+  #isReplaced(next: DatabaseIdentity | null): boolean {
+    const { inspection, database, routes } = this.#deps
+    if (next === null || routes.isAtWorker) return false
+    const [last, pause] = [this.#database, inspection.pauses.versionOf(database)]
+    if (next.name === last?.name && next.oid !== last.oid && pause === this.#pause) return true
+    this.#database = next
+    this.#pause = pause
+    return false
   }
 
   /** Returns false when the server takes no more. */

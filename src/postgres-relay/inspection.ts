@@ -23,7 +23,7 @@ export interface RelayInspection extends Pick<NodeInspection, 'peerId' | 'name' 
     readonly cancels: { find(database: string, processId: number): Promise<SignalTarget | null> }
     readonly codeVersions: { at(database: string, peerId: string): Promise<string | null> }
   }
-  readonly pauses: Pick<Pauses, 'has' | 'wait'>
+  readonly pauses: Pick<Pauses, 'has' | 'wait' | 'versionOf'>
   /** Returns the local engine of a database. */
   engineOf(database: string): QueryEngine | undefined
   /** Records the statements of a relayed session as queries of this node. */

@@ -89,7 +89,7 @@ export function relayInspection(servers: RelayedServers): RelayInspection {
   postgresServers.classifierOf = () => () => ({ kindsOf: (sql) => servers.kindsOf(sql), code })
   return {
     ...{ peerId: 'self', name: 'self', clock, postgresServers, publish },
-    pauses: { has: () => false },
+    pauses: { has: () => false, versionOf: () => 0 },
     engineOf: ignore,
     followRelayed: () => ({ handleBusy: ignore, handleEnd: onRun, handleQuiet: ignore }),
   } as unknown as RelayInspection

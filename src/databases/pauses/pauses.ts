@@ -80,9 +80,13 @@ export class Pauses {
       .filter(({ leftMs, version }) => leftMs > 0 || clock.wallMs() - version < PAUSE_MS_MAX)
   }
 
+  /** Changes with each order to pause or resume the database. */
+  versionOf(database: string): number {
+    return this.#orders.get(database)?.version ?? 0
+  }
+
   nextVersion(database: string): number {
-    const last = this.#orders.get(database)?.version ?? 0
-    return Math.max(Math.round(this.#deps.clock.wallMs()), last + 1)
+    return Math.max(Math.round(this.#deps.clock.wallMs()), this.versionOf(database) + 1)
   }
 
   /** Carries out an order, unless it or a later one is known. Returns whether it was new. */

@@ -65,6 +65,9 @@ it('calls each copy of a folder read-only, and the follower of a primary a repli
   expect((await source.status()).databases).toContainEqual(
     expect.objectContaining({ name: 'letters', role: 'replica' }),
   )
+  const { stdout } = await source.rdb(['db:register', 'single', join(folder, 'all.csv')])
+  expect(stdout).toMatch(/\(read-only, .*\n.*register its folder/)
+  await source.rdb(['db:unregister', 'single'])
 })
 
 it('counts reads at replicas only for a database with a primary', async () => {

@@ -8,6 +8,7 @@ import { createNode, type OperatedNode } from '../../../src/index.ts'
 import { freePort } from '../../support/processes/free-port.ts'
 import { until } from '../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
+import { runRdbHere } from '../../support/processes/rdb-here.ts'
 
 describe.skipIf(postgresBin === null).each(['beside', 'entry'])('a session at %s', (name) => {
   let folder: string
@@ -68,6 +69,18 @@ describe.skipIf(postgresBin === null).each(['beside', 'entry'])('a session at %s
       code: '57P01',
       message: expect.stringContaining('dropped') as unknown,
     })
+  })
+
+  it('goes on in a database that was restored during a pause', async () => {
+    const control = (method: 'pause' | 'resume') =>
+      runRdbHere([`db:${method}`, 'shop', '--data-dir', join(folder, name)])
+    const idle = await open()
+    await idle.query('SELECT 1')
+    expect(await control('pause')).toMatchObject({ code: 0 })
+    await server.sql('DROP DATABASE shop WITH (FORCE)')
+    await server.sql('CREATE DATABASE shop')
+    expect(await control('resume')).toMatchObject({ code: 0 })
+    expect((await idle.query('SELECT 1 AS n')).rows).toEqual([{ n: 1 }])
   })
 
   it('gets its last row whole when the node stops amid a result', async () => {

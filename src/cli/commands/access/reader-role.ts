@@ -4,7 +4,7 @@ import type { CliContext } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
 
 export const READER_ROLE_REMEDY =
-  'A second role with only SELECT is stronger: name it with ?reader=ROLE in the URL of the database (docs/guides/postgresql.md, "Read-only clients").'
+  'A second role with only SELECT is stronger: name it with ?reader=ROLE in the URL of the database (docs/guides/postgresql-reference.md, "Read-only clients").'
 
 /** Prints the note for a new read-only client, unless the local node has only other databases. */
 export async function noteReaderRole(node: LocalNode, { stderr }: CliContext): Promise<void> {

@@ -1,7 +1,8 @@
 /** `rdb db:create`, `db:register` and `db:unregister`: which databases the local node serves. */
-import { resolve } from 'node:path'
+import { basename, resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
+import { formatOf } from '../../../engines/files/tables/table-files.ts'
 import { STRATEGY_NAMES } from '../../../query-protocol/core/strategy-names.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 import { MeshError } from '../../../base/errors.ts'
@@ -274,7 +275,9 @@ function registeredText({ name, node, database, otherNodes }: RegistryView): str
     (server) => `${server.address} (${server.ready ? server.role : 'no answer'})`,
   )
   if (servers !== undefined) return `${node} serves ${name} from ${servers.join(', ')}.\n${others}`
-  return `${node} serves ${name} (${roleWord(database)}, ${engine}${ready ? '' : ', not ready yet'}) from ${maskPasswords(path)}.\n${others}`
+  const isDataFile = !isUrl(path) && formatOf(basename(path)) !== null
+  const alone = isDataFile ? 'To serve the files beside it too, register its folder instead.\n' : ''
+  return `${node} serves ${name} (${roleWord(database)}, ${engine}${ready ? '' : ', not ready yet'}) from ${maskPasswords(path)}.\n${alone}${others}`
 }
 
 export function unregisteredText({ name, node, otherNodes, ended }: RegistryView): string {

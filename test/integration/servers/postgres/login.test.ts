@@ -60,7 +60,7 @@ beforeEach(async () => {
       lookup: { covers: () => false },
     },
     listedClients: new Set(),
-    pauses: { has: () => false },
+    pauses: { has: () => false, versionOf: () => 0 },
   } as unknown as PostgresInspection
   clients = new Clients({
     inspection,

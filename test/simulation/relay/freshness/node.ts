@@ -224,7 +224,13 @@ export async function startNode(around: Surroundings) {
     sessions: { warmed: (all: unknown) => all, targetOf: () => null, handleQuery: ignore } as never,
   })
   const inspection = {
-    ...{ peerId: 'self', name: 'self', clock, publish: ignore, pauses: { has: () => false } },
+    ...{
+      peerId: 'self',
+      name: 'self',
+      clock,
+      publish: ignore,
+      pauses: { has: () => false, versionOf: () => 0 },
+    },
     postgresServers: new ServerTargets({
       ...{ ...views, placement, readTimes, partitions, refusals: { handleRefusal: ignore } },
       classifier: engineOf(primary, around).classifier,
