@@ -26,8 +26,7 @@ import {
   TunnelReader,
 } from './tunnel-frames.ts'
 import { reset, resetIfUsed } from '../../engines/postgres/links/link-query.ts'
-import { messageEnd } from '../../postgres-protocol/wire/message-splitter.ts'
-import { BackendMessage } from '../../postgres-protocol/wire/message-types.ts'
+import { endsWithReady } from '../../postgres-protocol/wire/message-fields.ts'
 
 export interface ServedTunnelDeps {
   /** Finds the engine, unless the peer may not use it. @throws MeshError */
@@ -37,14 +36,6 @@ export interface ServedTunnelDeps {
   /** Called when the session has returned its connection, or lost it. */
   readonly handleFree: () => void
   readonly handleClosed: () => void
-}
-
-const READY_BYTES = 6
-
-/** Whether the last bytes are a ReadyForQuery, which ends the server's response. */
-function endsWithReady(chunk: Buffer): boolean {
-  const at = chunk.length - READY_BYTES
-  return at >= 0 && chunk[at] === BackendMessage.ready && messageEnd(chunk, at) === chunk.length
 }
 
 export class ServedTunnel implements TunnelHandler {

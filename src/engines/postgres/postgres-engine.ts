@@ -144,9 +144,14 @@ export class Engine implements PostgresEngine {
     this.#links = new ServerLinks(links)
     this.transactionsMax = Math.max(1, Math.floor(TRANSACTIONS_RATIO * target.connectionsMax))
     const catalogPool = new ClientPool({ ...target, connectionsMax: 1 }, log)
+    const outdateConnections = (): void => {
+      target.choice.moves = (target.choice.moves ?? 0) + 1
+      this.vacate()
+    }
     this.#watch = createWatch(options, target, {
       askCatalog: (text, values) => askCatalog(catalogPool, text, values),
       vacate: () => this.vacate(),
+      onMissing: outdateConnections,
       citus: this.#citus,
       history: this.failover.history,
       primaryPosition: () => this.failover.askPosition(),
@@ -154,11 +159,8 @@ export class Engine implements PostgresEngine {
       lacksWriter: () => !this.failover.hasWriter(),
       onPoll: () => this.#followServer(),
       onChange: () => {
-        if (!this.isReady() && this.#watch.cause instanceof MovedError) {
-          // The pools cannot tell servers apart that report no start, as on Aurora.
-          target.choice.moves = (target.choice.moves ?? 0) + 1
-          this.vacate()
-        }
+        // The pools cannot tell servers apart that report no start, as on Aurora.
+        if (!this.isReady() && this.#watch.cause instanceof MovedError) outdateConnections()
         this.#followServer()
         this.#forget()
         this.#positions.handleChange()

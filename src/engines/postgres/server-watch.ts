@@ -50,6 +50,8 @@ export interface WatchOwner {
   readonly askCatalog?: (text: string, values: readonly unknown[]) => Promise<Rows>
   /** Closes the database's unused connections, because a statement waits for that. */
   readonly vacate?: () => void
+  /** Called while its name stands for another database, or for none. */
+  readonly onMissing?: () => void
   /** Each login of this watch brings the shared connection into its database. */
   readonly isHome?: boolean
   /** Called after each successful poll. */
@@ -279,8 +281,11 @@ export class ServerWatch {
       handleReading: (reading, primary) => this.#handleReading(use, reading, primary),
       nextPollMs: () => this.#nextPollMs(),
       handleLost: (error) => this.#handleLost(error),
-      // The delay lets a node that serves all databases close this one without a warning.
-      handleMissing: () => this.#schedule(SLOW_POLL_MS),
+      handleMissing: () => {
+        this.#deps.onMissing?.()
+        // The delay lets a node that serves all databases close this one without a warning.
+        this.#schedule(SLOW_POLL_MS)
+      },
       vacate: () => this.#deps.vacate?.(),
       host: () => background(this.#connect(true)),
       handleMoved: (next) => (use.connection = next),

@@ -1,5 +1,14 @@
 /** Reads fields of messages in place, without checking their bounds. */
-import { MESSAGE_HEAD_BYTES } from './message-splitter.ts'
+import { MESSAGE_HEAD_BYTES, messageEnd } from './message-splitter.ts'
+import { BackendMessage } from './message-types.ts'
+
+const READY_BYTES = 6
+
+/** Whether the last bytes are a ReadyForQuery, which ends the server's response. */
+export function endsWithReady(chunk: Buffer): boolean {
+  const at = chunk.length - READY_BYTES
+  return at >= 0 && chunk[at] === BackendMessage.ready && messageEnd(chunk, at) === chunk.length
+}
 
 /** Reads a string that ends in a zero byte. */
 export function textAt(bytes: Buffer, start: number): string {

@@ -12,7 +12,10 @@ import { OWN_STATEMENT } from '../translation/restores.ts'
 const BODY = MESSAGE_HEAD_BYTES
 const OF_PORTAL = 0x50
 const ROWS_MAX = 10_000
-const BYTES_MAX = 4 << 20
+/** Binding them must take less time than any usual `statement_timeout`. */
+const BYTES_MAX = 1 << 20
+const COLUMNS_MAX = 1_600
+const BYTEA_OID = 17
 /** Names the columns at the primary, by which their description is told from any other. */
 const CARRIED_COLUMN = 'reedbase_carried'
 
@@ -66,14 +69,15 @@ export class PortalRest {
 
   /** Returns the batch that binds the rows. If any is missing, a fetch fails with 40001. */
   toBatch(): Buffer {
-    if (this.#rows === null || this.description === null) return bindUnnamed(LOST, [])
+    const width = this.description?.readUInt16BE(BODY) ?? Infinity
+    if (this.#rows === null || width > COLUMNS_MAX) return bindUnnamed(LOST, [])
     const rows = this.#rows.map((row) => valuesAt(row, 0))
-    const columns = Array.from({ length: this.description.readUInt16BE(BODY) }, (_, at) => at)
+    const columns = Array.from({ length: width }, (_, at) => at)
     const sources = columns.map((at) => `pg_catalog.unnest($${at + 1}::pg_catalog.bytea[]), `)
     const sql = `SELECT ${columns.map((at) => `c${at} AS ${CARRIED_COLUMN}`).join()}
       FROM ROWS FROM (${sources.join('')}pg_catalog.generate_series(1, ${rows.length}))
       AS rest (${columns.map((at) => `c${at}, `).join('')}place)`
-    const arrays = columns.map((at) => `{${rows.map((row) => elementOf(row[at])).join()}}`)
+    const arrays = columns.map((at) => byteaArray(rows.map((row) => row[at] ?? null)))
     return bindUnnamed(sql, arrays)
   }
 }
@@ -83,12 +87,21 @@ export function describesCarried(chunk: Buffer, at: number): boolean {
   return chunk.readUInt16BE(at + BODY) > 0 && textAt(chunk, at + BODY + 2) === CARRIED_COLUMN
 }
 
-function elementOf(value: Buffer | null | undefined): string {
-  return value === null || value === undefined ? 'NULL' : `"\\\\x${value.toString('hex')}"`
+/** In the binary format: dimensions, a flag for nulls, the type, the length and the first index. */
+function byteaArray(values: ReadonlyArray<Buffer | null>): Buffer {
+  const head = [1, 1, BYTEA_OID, values.length, 1].map(int32)
+  const elements = values.flatMap((value) => (value ? [int32(value.length), value] : int32(-1)))
+  return Buffer.concat([...head, ...elements])
+}
+
+function int32(value: number): Buffer {
+  const bytes = Buffer.allocUnsafe(4)
+  bytes.writeInt32BE(value)
+  return bytes
 }
 
 /** In the binary format, the server sends a `bytea` as it is. */
-function bindUnnamed(sql: string, values: readonly string[]): Buffer {
+function bindUnnamed(sql: string, values: readonly Buffer[]): Buffer {
   const writer = new MessageWriter().closeStatement(OWN_STATEMENT).parse(OWN_STATEMENT, sql, [])
   return writer
     .bind(OWN_STATEMENT, values, '', 'binary')

@@ -1,11 +1,19 @@
 /** Takes the server connections of one session that runs as its own role (`roles=server`). */
+import { background } from '../../base/background.ts'
+import { RecentMap } from '../../base/core/recent-map.ts'
+import { MeshError } from '../../base/errors.ts'
 import {
+  loginOf,
   TOO_MANY_CONNECTIONS,
   type RoleLogin,
 } from '../../engines/postgres/connections/role-login.ts'
-import { NO_RECEIVER } from '../../engines/postgres/links/server-link.ts'
+import { isStandby, NO_RECEIVER } from '../../engines/postgres/links/server-link.ts'
 import { ServerRefusal } from '../failures/report.ts'
 import type { ServerTargets, TakeRequest } from './server-targets.ts'
+
+const SHOWN_MAX = 10_000
+/** The secrets that each node has shown to the primaries. */
+const shown = new WeakMap<object, RecentMap<string, true>>()
 
 export interface RoleLinksDeps {
   readonly targets: Pick<ServerTargets, 'take' | 'splitOf' | 'ownerOf'>
@@ -53,15 +61,31 @@ export class RoleLinks {
 
   async #logIn(consistency: 'strong' | 'eventual', signal: AbortSignal): Promise<void> {
     const { targets, database } = this.#deps
-    const { link } = await this.take({
-      database,
-      access: targets.splitOf(database, {}).isSplit ? 'read' : 'write',
-      hints: { consistency },
-      receiver: NO_RECEIVER,
-      signal,
-    })
+    const access = targets.splitOf(database, {}).isSplit ? 'read' : 'write'
+    const request = { database, hints: { consistency }, receiver: NO_RECEIVER }
+    const { link } = await this.take({ ...request, access, signal })
+    const isAtReplica = isStandby(link.state)
     link.release('clean')
+    if (isAtReplica && this.#hasPrimary()) background(this.#showToPrimary(request))
     this.#role = { ...this.#role, isAccepted: true }
+  }
+
+  /** Lets the primary accept a new secret now: it may have expired by the client's first write. */
+  async #showToPrimary(request: Omit<TakeRequest, 'access' | 'signal'>): Promise<void> {
+    const { targets, database, role } = this.#deps
+    const secrets = shown.get(targets) ?? new RecentMap<string, true>(SHOWN_MAX)
+    const key = `${database} ${loginOf(role)}`
+    if (secrets.has(key) || (role.password === null && role.keys === undefined)) return
+    shown.set(targets, secrets.set(key, true))
+    try {
+      const signal = new AbortController().signal
+      const { link } = await this.copy().take({ ...request, access: 'write', signal })
+      link.release('clean')
+    } catch (error) {
+      // The client's first write meets the same failure, and reports it.
+      if (!(error instanceof MeshError)) throw error
+      if (!(error instanceof ServerRefusal)) secrets.delete(key)
+    }
   }
 
   /** @throws ServerRefusal, and the errors of `ServerTargets.take` */

@@ -82,6 +82,8 @@ export class SessionTracker {
   #sequencesOn: LinkState | null = null
   #lastValue: string | null = null
   #hasLastValue = false
+  /** A value that was brought to the connection, and that `setval()` may have changed since. */
+  #outdatedValue: string | null = null
   /** The channels on which the session listens. */
   channels: readonly string[] = []
   /** Whether the transaction has had a SET LOCAL, which has the same tag as SET. */
@@ -247,16 +249,16 @@ export class SessionTracker {
   }
 
   /** Whether the text, or code behind it, reads a `lastval()` that this connection may lack. */
-  needsLastval({ callsLastval, names }: TextMarks): boolean {
-    if (this.#hasLastValue || this.#lastValue === null) return false
-    const { map } = this.#code
-    if (callsLastval || map === null || (map.all & Effect.readsLastval) === 0) return callsLastval
-    return (map.effectsOf(names) & Effect.readsLastval) !== 0
+  #needsLastval(marks: TextMarks): boolean {
+    return !this.#hasLastValue && this.#lastValue !== null && this.#readsLastval(marks)
   }
 
-  /** Returns a statement that brings `lastval()` to this connection; null if none is needed. */
-  takeLastval(link: LinkState): string | null {
-    if (this.#hasLastValue || this.#lastValue === null || this.#obstacles.lacksPlpgsql) return null
+  /** Returns a statement that brings `lastval()` to this connection, or removes an outdated one. */
+  #takeLastval(link: LinkState): string | null {
+    const isOutdated = this.#outdatedValue !== null
+    this.#outdatedValue = null
+    if (this.#lastValue === null) return isOutdated ? DROP_LASTVAL : null
+    if (this.#hasLastValue || this.#obstacles.lacksPlpgsql) return null
     this.#hasLastValue = true
     this.#handleTraces(link)
     return lastvalStatement(this.#lastValue)
@@ -264,7 +266,14 @@ export class SessionTracker {
 
   /** Whether the text reads or may change a `lastval()` of an earlier connection. */
   touchesLastval(marks: TextMarks): boolean {
-    return this.#lastValue !== null && (this.needsLastval(marks) || this.#setsSequence(marks))
+    if (this.#lastValue === null) return this.#outdatedValue !== null && this.#readsLastval(marks)
+    return this.#needsLastval(marks) || this.#setsSequence(marks)
+  }
+
+  #readsLastval({ callsLastval, names }: TextMarks): boolean {
+    const { map } = this.#code
+    if (callsLastval || map === null || (map.all & Effect.readsLastval) === 0) return callsLastval
+    return (map.effectsOf(names) & Effect.readsLastval) !== 0
   }
 
   #setsSequence({ names }: TextMarks): boolean {
@@ -273,15 +282,21 @@ export class SessionTracker {
   }
 
   /**
-   * Forgets a `lastval()` of an earlier connection that the text may change: only that connection
-   * knew its sequence. Returns a statement that removes it from this one, or null.
+   * Returns the statement that must come before such a text, or null. After `setval()` the value is
+   * forgotten, because only the earlier connection knew its sequence.
    */
-  dropLastval(marks: TextMarks): string | null {
-    if (this.#lastValue === null || !this.#setsSequence(marks)) return null
-    const wasBrought = this.#hasLastValue
+  beforeLastval(marks: TextMarks, link: LinkState, mayRun: boolean): string | null {
+    const isSet = this.#lastValue !== null && this.#setsSequence(marks)
+    if (isSet && marks.setsBeforeLastval) this.#outdateLastval()
+    const sql = mayRun && this.#readsLastval(marks) ? this.#takeLastval(link) : null
+    if (isSet) this.#outdateLastval()
+    return sql
+  }
+
+  #outdateLastval(): void {
+    if (this.#hasLastValue) this.#outdatedValue = this.#lastValue
     this.#lastValue = null
     this.#hasLastValue = false
-    return wasBrought ? DROP_LASTVAL : null
   }
 
   handleTag(tag: string, isOutsideBlock: boolean): void {
@@ -450,8 +465,9 @@ export class SessionTracker {
 
   /** Without a value the connection has drawn from no sequence, and the earlier one stays. */
   #handleLastValue(value: string | null): void {
-    if (value !== null) this.#lastValue = value === UNREADABLE_VALUE ? null : value
-    else if (this.#has(Effect.setsSequence)) this.#lastValue = null
+    if (value === null && !this.#has(Effect.setsSequence)) return
+    this.#lastValue = value === UNREADABLE_VALUE || value === this.#outdatedValue ? null : value
+    if (this.#lastValue !== null) this.#outdatedValue = null
   }
 
   #askState(link: LinkState): Question {

@@ -28,6 +28,8 @@ export interface TextMarks {
   /** Whether a block is open after the text; null if it neither begins nor ends one. */
   readonly leavesBlockOpen: boolean | null
   readonly callsLastval: boolean
+  /** Whether that call follows one of `setval()`, and is none of its arguments. */
+  readonly setsBeforeLastval: boolean
   /** Whether the client may learn the number of its server process. */
   readonly asksProcess: boolean
   /** Whether it has a SET whose effect ends with the transaction. */
@@ -99,6 +101,7 @@ export const UNKNOWN_TEXT: TextMarks = {
   listens: false,
   leavesBlockOpen: null,
   callsLastval: false,
+  setsBeforeLastval: false,
   asksProcess: false,
   hasLocalSet: false,
   mayReset: false,
@@ -150,9 +153,17 @@ export function readMarks(text: string): TextMarks {
   marks.pins ||= marks.hasHiddenSetting || marks.hasLastingState
   marks.changesState ||= marks.pins
   if (DEALLOCATES.test(text)) marks.deallocates = marks.uses[0]?.name ?? null
+  marks.setsBeforeLastval = marks.callsLastval && setsBeforeLastval(text)
   marks.discardsAll = marks.resetsAll && commands.join() === 'discard'
   marks.isPlain = READS.has(commands.join()) && showsOnlyNames(marks)
   return marks
+}
+
+function setsBeforeLastval(text: string): boolean {
+  const lower = text.toLowerCase()
+  const set = lower.indexOf('setval')
+  const end = lower.indexOf(')', set)
+  return set >= 0 && end >= 0 && lower.lastIndexOf('lastval') > end
 }
 
 /** A mark that is added later counts by itself. */

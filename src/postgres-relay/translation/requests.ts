@@ -270,9 +270,8 @@ export class Requests {
   #bringLastval(marks: TextMarks): void {
     const { tracker } = this.#session
     if (this.isLate || !tracker.touchesLastval(marks)) return
-    const removal = tracker.dropLastval(marks)
-    if (this.#batchStart < 0 || this.#deps.link().isShared) return
-    this.#runFirst(removal ?? tracker.takeLastval(this.#deps.link()))
+    const link = this.#deps.link()
+    this.#runFirst(tracker.beforeLastval(marks, link, this.#batchStart >= 0 && !link.isShared))
   }
 
   /** Runs a statement before the client's batch. A simple query would remove its unnamed one. */

@@ -1,10 +1,12 @@
 /** A session that cannot go on ends with 57P01, at the node beside the server and at another. */
 import { mkdtemp, rm } from 'node:fs/promises'
+import type { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createNode, type OperatedNode } from '../../../src/index.ts'
+import { client as wire } from '../../support/postgres-messages.ts'
 import { freePort } from '../../support/processes/free-port.ts'
 import { until } from '../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
@@ -81,6 +83,20 @@ describe.skipIf(postgresBin === null).each(['beside', 'entry'])('a session at %s
     await server.sql('CREATE DATABASE shop')
     expect(await control('resume')).toMatchObject({ code: 0 })
     expect((await idle.query('SELECT 1 AS n')).rows).toEqual([{ n: 1 }])
+  })
+
+  it('commits little more of its pipeline once the client has gone', async () => {
+    const [client, other] = [await open(), await open()]
+    await client.query('CREATE TABLE done (); SELECT pg_advisory_lock(1)')
+    const count = async () => (await other.query('TABLE done')).rowCount ?? 0
+    const insert = wire.query('INSERT INTO done SELECT FROM pg_sleep(0.03)')
+    const socket = client.connection.stream as Socket
+    socket.removeAllListeners('data').resume()
+    socket.write(Buffer.concat(Array<Buffer>(1000).fill(insert)))
+    await until('the first commit', count)
+    socket.resetAndDestroy()
+    await other.query('SELECT pg_advisory_xact_lock(1)')
+    expect(await count()).toBeLessThan(500)
   })
 
   it('gets its last row whole when the node stops amid a result', async () => {

@@ -342,6 +342,14 @@ describe.skipIf(postgresBin === null)('a connection that passes to another clien
     expect(await lastval()).toBe('1000')
   })
 
+  it('gives lastval() to a setval() that takes it as its argument', async () => {
+    const [one, two] = [await open(), await open()]
+    const id = await one('INSERT INTO notes DEFAULT VALUES RETURNING id')
+    await two('SELECT 1')
+    expect(await one("SELECT setval('notes_id_seq', lastval() + 1)::int - 1")).toBe(id)
+    await expect(one('SELECT lastval()')).rejects.toMatchObject({ code: '55000' })
+  })
+
   it('keeps lastval() after the table of a trigger is renamed', async () => {
     await server.sql(touch('INSERT INTO notes DEFAULT VALUES'))
     const [one, two] = [await open(), await open()]

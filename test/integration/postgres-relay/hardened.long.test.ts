@@ -46,6 +46,7 @@ const OBSTACLES = [
   revoke('USAGE ON LANGUAGE plpgsql'),
   `${revoke('TEMPORARY ON DATABASE $db')}; ${revoke('CREATE ON SCHEMA public')}`,
   revoke('EXECUTE ON FUNCTION pg_stat_get_activity, pg_control_system, pg_current_wal_insert_lsn'),
+  revoke('EXECUTE ON FUNCTION pg_relation_filepath'),
   revoke('SELECT ON pg_database, pg_roles, pg_user, pg_group, pg_auth_members, pg_stat_activity'),
   revoke(`SELECT ON ${CATALOGS.join()}`),
 ]

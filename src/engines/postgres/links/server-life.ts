@@ -25,10 +25,10 @@ export class ServerLife {
     return this.#watch().state.allowsLongReads === true
   }
 
-  /** Returns null unless the server reports its system identifier. */
+  /** Returns null unless the server has shown its system identifier and the OID. */
   identify({ name, oid }: DatabaseIdentity): DatabaseIdentity | null {
     const system = this.#watch().state.history?.split('/')[0]
-    return system === undefined ? null : { name: `${system}/${name}`, oid }
+    return system === undefined || oid === '' ? null : { name: `${system}/${name}`, oid }
   }
 
   /** Identifies the server's current run; undefined if it does not report its start. */

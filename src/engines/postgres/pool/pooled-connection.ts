@@ -2,7 +2,9 @@
 import type { Socket } from 'node:net'
 import type pg from 'pg'
 import { background, guarded } from '../../../base/background.ts'
+import { endsWithReady } from '../../../postgres-protocol/wire/message-fields.ts'
 import { cancelledError } from '../../engine-errors.ts'
+import { codeOf } from '../error-fields.ts'
 import type { MeshClient } from '../connections/mesh-client.ts'
 import { cut, type RunClient } from '../connections/query-run.ts'
 import type { RoleLogin } from '../connections/role-login.ts'
@@ -19,13 +21,12 @@ const ANSWER_TIMEOUT_MS = 5_000
 /** A statement without a client is cancelled this often, and its connection cut at last. */
 const CANCEL_MS = 1_000
 const ABANDONED_MS = 600_000
-/**
- * It runs as a client's role, which may have a timeout, and no right to `pg_roles` or `pg_database`.
- * The folder of a file has the OID of the database.
- */
+/** It runs as a client's role, which may have a timeout, and no right to `pg_roles`. */
 const FIRST_QUERY = `${NO_TIMEOUT}; SELECT pg_catalog.pg_backend_pid(), ${HAS_FORMATS},
-  ${SESSION_USER_OID}, pg_catalog.current_database(),
-  pg_catalog.pg_relation_filepath('pg_catalog.pg_class')`
+  ${SESSION_USER_OID}, pg_catalog.current_database()`
+/** Its folder has the OID of the database. Hardening guides revoke the right to `pg_database`. */
+const SOME_FILE = "pg_catalog.pg_relation_filepath('pg_catalog.pg_class')"
+const DENIED = '42501'
 
 interface OpenConnection extends RunClient {
   readonly client: MeshClient
@@ -73,8 +74,12 @@ export async function logIn(
   )
   try {
     await (role === undefined ? client.connectChecked() : client.connectAs(role))
-    const query = asksStart ? `${FIRST_QUERY}, ${STARTED_US}` : FIRST_QUERY
-    const [first = []] = await ask<string[]>(client, query, signal)
+    const askWith = (file: string): Promise<readonly string[][]> =>
+      ask<string[]>(client, `${FIRST_QUERY}, ${file}, ${asksStart ? STARTED_US : 0}`, signal)
+    const [first = []] = await askWith(SOME_FILE).catch((error: unknown) => {
+      if (codeOf(error) !== DENIED) throw error
+      return askWith('NULL')
+    })
     const [pid, showsFormats, roleId, name = '', file, startedUs] = first
     // A pooler reports a process ID of its own.
     const isDirect = Number(pid) === client.processID
@@ -141,15 +146,25 @@ export async function logOut({ client }: PooledConnection): Promise<void> {
   await client.end().finally(() => clearTimeout(timer))
 }
 
-/** Closes a connection and cancels its statement, which would not notice a closed socket. */
+/**
+ * Closes a connection and cancels its statement, which would not notice a closed socket. A server
+ * that goes on to further batches is cut off, or it would commit a pipeline that nobody awaits.
+ */
 export async function abandon(
   on: PooledConnection,
   isBusy: boolean,
   cancel: () => Promise<unknown>,
 ): Promise<void> {
-  const socket: Socket = on.session.handOver({ handleData: () => undefined })
-  if (socket.destroyed) return
   const ask = guarded(() => background(cancel()))
+  let answers = 0
+  const socket: Socket = on.session.handOver({
+    handleData: (chunk) => {
+      if (!endsWithReady(chunk) || ++answers !== 2) return
+      socket.destroy()
+      ask()
+    },
+  })
+  if (socket.destroyed) return
   const timers = [setInterval(ask, CANCEL_MS), setTimeout(() => socket.destroy(), ABANDONED_MS)]
   if (isBusy) ask()
   await new Promise((resolve) => socket.once('close', resolve).resume().end())

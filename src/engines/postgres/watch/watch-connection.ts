@@ -51,6 +51,7 @@ export interface Watcher {
 
 /** The primary's position is awaited this long before the replica is asked for its own. */
 const POSITION_WAIT_MS = 100
+const NAME_CHECK_MS = 500
 /** Classes of SQLSTATE for a failure that passes: a conflict, scarce resources, a cancellation. */
 const PASSING = /^(?:40|53|57)/
 /** A drop, a rename and a copy lock the database, and then wait 5 s for its sessions to end. */
@@ -67,6 +68,7 @@ export class WatchConnection {
   readonly #queue: QueryQueue
   #entering: Promise<unknown> = Promise.resolve()
   #polling: Promise<void> | null = null
+  #nameDueMs = 0
   #timer: NodeJS.Timeout | null = null
   #isClosed = false
   #seesLocks = true
@@ -166,6 +168,18 @@ export class WatchConnection {
       if (this.#watchers.has(watcher))
         await watcher.handleReading(reading, primaries[index] ?? null)
     await this.#checkDatabases()
+    if (!reading.isPrimary) await this.#checkName()
+  }
+
+  /** A replica renames a database under its sessions, which a primary would refuse. */
+  async #checkName(): Promise<void> {
+    const [{ login }, nowMs] = [this, performance.now()]
+    if (login === undefined || nowMs < this.#nameDueMs) return
+    this.#nameDueMs = nowMs + NAME_CHECK_MS
+    const [[name] = []] = await this.#queue.ask('SELECT pg_catalog.current_database()', [])
+    if (name === undefined || name === login.database) return
+    for (const watcher of this.#watchers)
+      if (watcher.login?.oid === login.oid) watcher.handleMissing()
   }
 
   async #read(): Promise<ServerReading> {
