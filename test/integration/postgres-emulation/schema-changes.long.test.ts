@@ -177,15 +177,6 @@ describe.each(Object.entries(INTERFACES))('through %s', (_, change) => {
   })
 })
 
-it.each([
-  ['the library', own],
-  ['the port', define],
-])('drops the sequence and the key of a table that %s replaces', async (_, change) => {
-  await define(FAMILY)
-  await change('CREATE OR REPLACE TABLE children (id int)')
-  expect([await own(SEQUENCES), await own(TRIGGERS)]).toEqual(['parents_id_seq', '0|0'])
-})
-
 it('drops the keys to the tables of a dropped schema', async () => {
   await define(`CREATE SCHEMA other; CREATE TABLE other.p (id serial PRIMARY KEY);
     CREATE TABLE c (p int REFERENCES other.p)`)
@@ -330,6 +321,31 @@ it('follows a key that nothing enforces', async () => {
     '',
     'mine',
   ])
+})
+
+it('refuses to replace a table that has a foreign key', async () => {
+  await define(FAMILY)
+  const sql = 'CREATE OR REPLACE TABLE children AS FROM children AS cascade'
+  await expect(own(sql)).rejects.toMatchObject({
+    code: 'ERR_SQL',
+    message: expect.stringContaining('"has_parent"'),
+    nextStep: expect.stringContaining('DROP TABLE'),
+    details: { kind: 'Dependency' },
+  })
+  expect(await port('CREATE OR REPLACE TABLE children (id int)')).toMatch(/^2BP01 .*has_parent/)
+  await expect(own('CREATE OR REPLACE TABLE parents AS SELECT 1 AS cascade')).rejects.toThrow(
+    'has_parent',
+  )
+  expect(await port('INSERT INTO children (parent) VALUES (9)')).toBe('23503 has_parent')
+})
+
+it.each([
+  ['the library', own],
+  ['the port', define],
+])('keeps the sequence of a table that %s replaces', async (_, change) => {
+  await define('CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t DEFAULT VALUES')
+  await change('CREATE OR REPLACE TABLE t AS SELECT * FROM t')
+  expect(await own("INSERT INTO t VALUES (nextval('t_id_seq')) RETURNING id")).toBe('2')
 })
 
 it('reaches a follower, and survives a kill', async () => {

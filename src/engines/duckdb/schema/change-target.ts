@@ -10,6 +10,7 @@ export interface ChangeTarget {
   readonly path: readonly string[]
   readonly isAlter: boolean
   readonly isRename: boolean
+  readonly isReplace: boolean
   /** Whether the object or one of its columns is dropped, replaced or renamed. */
   readonly removesName: boolean
   readonly isCascade: boolean
@@ -30,10 +31,11 @@ export function readChangeTarget(sql: string): ChangeTarget | null {
     return isNext
   }
   const isAlter = take('ALTER')
-  if (!isAlter && !take('DROP') && !take('CREATE', 'OR', 'REPLACE')) return null
+  const isReplace = !isAlter && take('CREATE', 'OR', 'REPLACE')
+  if (!isAlter && !isReplace && !take('DROP')) return null
   const kind = keywordAt(at++)
   // Only tables and sequences have a part in records, but CASCADE may reach them from any object.
-  const isCascade = keywordAt(tokens.length - 1) === 'CASCADE'
+  const isCascade = !isReplace && keywordAt(tokens.length - 1) === 'CASCADE'
   if (!isCascade && kind !== 'TABLE' && kind !== 'SEQUENCE' && kind !== 'INDEX') return null
   take('IF', 'EXISTS')
   take('ONLY')
@@ -43,7 +45,7 @@ export function readChangeTarget(sql: string): ChangeTarget | null {
   if (isAlter && take('ADD')) return null
   const isRename = isAlter && take('RENAME')
   const removesName = !isAlter || isRename || take('DROP')
-  return { kind, path, isAlter, isRename, removesName, isCascade }
+  return { kind, path, isAlter, isRename, isReplace, removesName, isCascade }
 }
 
 /** DuckDB also takes a string for a name. */

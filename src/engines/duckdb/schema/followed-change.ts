@@ -8,6 +8,7 @@ import {
   commentOn,
   type Constraint,
   hasPostgresRules,
+  isSameTable,
   qualified,
   type Table,
   type TableName,
@@ -62,7 +63,10 @@ export class FollowedChange {
     this.#before = before
   }
 
-  /** Call it before the statement. Returns null if it cannot concern a record. */
+  /**
+   * Call it before the statement. Returns null if it cannot concern a record.
+   * @throws MeshError ERR_SQL if the statement would undo an enforced key without saying so
+   */
   static async begin(
     stored: StoredSchema,
     triggers: KeyTriggers,
@@ -76,6 +80,7 @@ export class FollowedChange {
     if (isPlain && !target.isCascade) return null
     const records = new Map(tables.map((table) => [table, JSON.stringify(table.record)]))
     const enforcedKeys = await triggers.enforcedKeys(stored, tables)
+    if (target.isReplace && table !== undefined) checkReplaceable(table, enforcedKeys)
     const keyedTables = withKeys(tables, enforcedKeys)
     const lifted = target.removesName ? table : undefined
     if (lifted !== undefined) await triggers.lift(stored, keyedTables, lifted)
@@ -111,6 +116,8 @@ export class FollowedChange {
     const touched = [lifted, lifted && successors.get(lifted), ...dropped].filter((each) => !!each)
     const keyed = withKeys(remaining, enforcedKeys)
     await this.#triggers.restore(this.#stored, keyedTables, keyed, touched)
+    // The new table may hold the old rows, so its sequences must not start again.
+    if (this.#target.isReplace) return
     const stillOwned = new Set(ownedSequences(remaining).map(qualified))
     const orphans = sequences.filter(
       (sequence) => !stillOwned.has(qualified(sequence)) && !this.#isTarget('SEQUENCE', sequence),
@@ -176,12 +183,31 @@ export class FollowedChange {
   }
 }
 
+/** A key of a table to itself goes with the table, as its primary key does. */
+function checkReplaceable(table: StoredTable, enforcedKeys: ReadonlySet<Constraint>): void {
+  const key = table.record?.constraints.find(
+    (each) => enforcedKeys.has(each) && !isSameTable(each.reference?.table ?? table, table),
+  )
+  if (key === undefined) return
+  throw dependencyError(
+    `Cannot replace table "${table.name}", because it would lose its foreign key "${key.name}".`,
+    'To keep the key, delete the rows and insert the new ones (rdb db:import --append). ' +
+      'To give it up, use DROP TABLE first.',
+  )
+}
+
 function stillReferenced({ table, constraint }: LostKey): MeshError {
   const key = `the foreign key "${constraint.name}" of table "${table.name}"`
   const parent = constraint.reference?.table.name
-  const message = `Dependency Error: Cannot drop table "${parent}", because ${key} refers to it.`
-  return new MeshError('ERR_SQL', message, {
+  return dependencyError(
+    `Cannot drop table "${parent}", because ${key} refers to it.`,
+    'Use DROP TABLE … CASCADE, which drops the foreign key too.',
+  )
+}
+
+function dependencyError(message: string, nextStep: string): MeshError {
+  return new MeshError('ERR_SQL', `Dependency Error: ${message}`, {
     details: { kind: 'Dependency' },
-    nextStep: 'Use DROP TABLE … CASCADE, which drops the foreign key too.',
+    nextStep,
   })
 }
