@@ -1,7 +1,7 @@
 /** Tables that the PostgreSQL port created are dropped and renamed alike by every interface. */
 import { join } from 'node:path'
 import pg from 'pg'
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { connect } from '../../../src/client/connect.ts'
 import type { Client } from '../../../src/client/types.ts'
 import { collect } from '../../support/collect.ts'
@@ -346,6 +346,42 @@ it.each([
   await define('CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t DEFAULT VALUES')
   await change('CREATE OR REPLACE TABLE t AS SELECT * FROM t')
   expect(await own("INSERT INTO t VALUES (nextval('t_id_seq')) RETURNING id")).toBe('2')
+})
+
+describe('beside a nested schema', () => {
+  beforeEach(async () => {
+    await define(`CREATE SCHEMA other; CREATE TABLE other.p (id serial PRIMARY KEY);
+      CREATE TABLE other.c (p int CONSTRAINT up REFERENCES other.p)`)
+    await send('CREATE SCHEMA bak', 'CREATE SCHEMA bak.other')
+    return () => send('DROP SCHEMA IF EXISTS bak CASCADE', 'DROP SCHEMA other CASCADE')
+  })
+  afterEach(() => send('DROP SCHEMA IF EXISTS bak CASCADE'))
+
+  it.each([
+    'DROP SCHEMA bak CASCADE',
+    'DROP TABLE bak.other.p',
+    'DROP TABLE IF EXISTS nothing',
+    'ALTER TABLE bak.other.p RENAME TO q',
+    'DROP SEQUENCE bak.other.p_id_seq',
+  ])('keeps the key and the sequence of a namesake after %s', async (sql) => {
+    await send('CREATE TABLE bak.other.p AS FROM other.p', 'CREATE SEQUENCE bak.other.p_id_seq')
+    await send(sql, 'DROP SCHEMA IF EXISTS bak CASCADE')
+    expect(await port('INSERT INTO other.c VALUES (9)')).toBe('23503 up')
+    await send('DROP TABLE other.p CASCADE')
+    expect(await own(SEQUENCES)).toBe('')
+  })
+
+  it.each([
+    ['other.p_id_seq', 'p_id_seq,p_id_seq'],
+    ['bak.other.p_id_seq', 'p_id_seq'],
+  ])('keeps only the sequence that a nested table uses: %s', async (name, sequences) => {
+    await send(
+      'CREATE SEQUENCE bak.other.p_id_seq',
+      `CREATE TABLE bak.other.t (id int DEFAULT nextval('${name}'))`,
+      'DROP TABLE other.p CASCADE',
+    )
+    expect(await own(SEQUENCES)).toBe(sequences)
+  })
 })
 
 it('reaches a follower, and survives a kill', async () => {

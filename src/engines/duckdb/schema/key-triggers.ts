@@ -8,7 +8,7 @@ import {
   type Trigger,
 } from '../../../sql/schema/foreign-keys.ts'
 import type { Constraint, Table, TableName } from '../../../sql/schema/table.ts'
-import { IN_DATABASE, type StoredSchema, type StoredTable } from './stored-schema.ts'
+import { IN_TOP_SCHEMA, type StoredSchema, type StoredTable } from './stored-schema.ts'
 
 /** Stands for a table's primary key. The triggers depend only on whether there is one. */
 const PRIMARY_KEY: Constraint = { name: '', kind: 'p', columns: [] }
@@ -89,6 +89,6 @@ export function withKeys(tables: readonly StoredTable[], keys: ReadonlySet<Const
 
 async function triggerNames(stored: StoredSchema, condition = 'true'): Promise<Set<string>> {
   const rows = await stored.query(`SELECT trigger_name FROM system.main.duckdb_triggers()
-    WHERE ${IN_DATABASE} AND ${condition}`)
+    WHERE ${IN_TOP_SCHEMA} AND ${condition}`)
   return new Set(rows.flat())
 }

@@ -8,11 +8,11 @@ import {
   type Sequence,
   type TableName,
 } from '../../../sql/schema/table.ts'
-import { IN_DATABASE, type StoredSchema, type StoredTable } from './stored-schema.ts'
+import { IN_DATABASE, IN_TOP_SCHEMA, type StoredSchema, type StoredTable } from './stored-schema.ts'
 
 export type OwnedSequence = Sequence & TableName
 
-/** The schema and the SQL of each object that may use a sequence. */
+/** The schema and the SQL of each object that may use a sequence, also in a nested schema. */
 const DEFINITIONS = [
   'sql FROM system.main.duckdb_tables() WHERE',
   'sql FROM system.main.duckdb_triggers() WHERE',
@@ -38,7 +38,7 @@ export async function dropOrphans(
 ): Promise<void> {
   if (orphans.length === 0) return
   const rows = await stored.query(`SELECT schema_name, sequence_name, increment_by, min_value,
-    max_value FROM system.main.duckdb_sequences() WHERE ${IN_DATABASE}`)
+    max_value FROM system.main.duckdb_sequences() WHERE ${IN_TOP_SCHEMA}`)
   const unchanged = orphans.filter((orphan) =>
     rows.some(
       ([schema = '', name = '', ...numbers]) =>

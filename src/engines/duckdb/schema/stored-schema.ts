@@ -37,6 +37,9 @@ export interface StoredColumn {
 
 /** The queries call functions by their full names, because a macro may hide a short one. */
 export const IN_DATABASE = 'database_name = system.main.current_database()'
+/** Leaves out nested schemas: DuckDB lists `bak.s.t` as `s.t`. Their objects have no records. */
+export const IN_TOP_SCHEMA = `schema_oid IN (SELECT oid FROM system.main.duckdb_schemas()
+  WHERE ${IN_DATABASE} AND parent_schema_oid IS NULL) AND ${IN_DATABASE}`
 
 export class StoredSchema {
   readonly database: string
@@ -52,7 +55,7 @@ export class StoredSchema {
 
   async tables(): Promise<StoredTable[]> {
     const rows = await this.query(`SELECT schema_name, table_name, table_oid, sql, has_primary_key,
-      comment FROM system.main.duckdb_tables() WHERE ${IN_DATABASE}`)
+      comment FROM system.main.duckdb_tables() WHERE ${IN_TOP_SCHEMA}`)
     return rows.map(([schema = '', name = '', id = '', sql = '', hasKey, comment = null]) => ({
       schema,
       name,
@@ -73,7 +76,7 @@ export class StoredSchema {
   async uniqueKeys({ schema, name }: TableName): Promise<Constraint[]> {
     const rows = await this.query(`SELECT system.main.to_json(c)
       FROM system.main.duckdb_constraints() c
-      WHERE ${IN_DATABASE} AND schema_name = ${sqlString(schema)}
+      WHERE ${IN_TOP_SCHEMA} AND schema_name = ${sqlString(schema)}
       AND table_name = ${sqlString(name)} AND constraint_type IN ('PRIMARY KEY', 'UNIQUE')`)
     return rows.map(([text = '']) => {
       const key = JSON.parse(text) as { constraint_type: string; constraint_column_names: string[] }
@@ -82,9 +85,10 @@ export class StoredSchema {
     })
   }
 
-  /** Whether the parts of a name in a statement stand for the object. */
+  /** Whether the parts of a name in a statement stand for the object, whose schema is not nested. */
   isNamed({ schema, name }: TableName, path: readonly string[]): boolean {
-    const [last = '', qualifier = 'main'] = path.toReversed()
+    const [last = '', qualifier = 'main', database = this.database] = path.toReversed()
+    if (path.length > 3 || !isSameName(database, this.database)) return false
     const isDatabase =
       path.length === 2 && schema === 'main' && isSameName(qualifier, this.database)
     return isSameName(name, last) && (isSameName(schema, qualifier) || isDatabase)
