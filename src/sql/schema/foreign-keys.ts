@@ -164,13 +164,19 @@ function triggersOf(wanted: readonly ForeignKey[], keys: readonly ForeignKey[]):
     const onDelete = acts
       ? deleteAction(key)
       : parentCheck(key, 'DELETE', reference.onDelete, deletedParents(key))
-    const onUpdate = parentCheck(key, 'UPDATE', reference.onUpdate)
     // `SET id = id + 1` leaves no orphans, but gives most children another parent.
-    const onKeyUpdate = changesRows(reference.onUpdate)
-      ? parentCheck(key, 'UPDATE', reference.onUpdate, {
-          parents: `(FROM ${qualified(parent)} WHERE rowid < ${FIRST_NEW_ROW})`,
-        })
-      : onUpdate
+    const amongParents = (condition: string): string =>
+      parentCheck(
+        key,
+        'UPDATE',
+        reference.onUpdate,
+        changesRows(reference.onUpdate)
+          ? { parents: `(FROM ${qualified(parent)} WHERE ${condition})` }
+          : {},
+      )
+    const isUnchanged = `rowid < ${FIRST_NEW_ROW}`
+    const onKeyUpdate = amongParents(isUnchanged)
+    const onUpdate = amongParents(`${isUnchanged} OR NOT ${mayAssignKey(key, keys)}`)
     return [
       trigger('child insert', 'INSERT', table, childCheck),
       trigger('child update', 'UPDATE', table, updateCheck, constraint.columns),
@@ -238,18 +244,47 @@ function deletedParents({ table, constraint, reference }: ForeignKey): CheckedRo
  * columns. A trigger has no other way to tell an insert from an upsert.
  */
 function allAfterUpsert({ table, reference }: ForeignKey): CheckedRows {
-  const pattern = (name: string): string => name.replaceAll(/\W+/g, '.+')
   const column = String.raw`\W(?:${reference.columns.map(pattern).join('|')})"?`
   const assigns = String.raw`\bupdate\b.*\bset\b.*(?:${column}|\))\s*(?:(?:--|/\*).*)?=`
-  const has = (part: string): string =>
-    `regexp_matches(system.main.current_query(), ${sqlString(`(?is)${part}`)})`
-  const mayChange = has(String.raw`${assigns}|\breplace\b.*\binto\b`)
-  // A statement that does not name the table has reached it through a user's trigger.
-  const condition = `EXISTS (SELECT 1 WHERE ${mayChange} OR NOT ${has(pattern(reference.table.name))})`
+  const mayChange = statementHas(String.raw`${assigns}|\breplace\b.*\binto\b`)
+  const condition = `EXISTS (SELECT 1 WHERE ${mayChange} OR ${isIndirect(reference.table)})`
   return {
     children: `(FROM ${qualified(table)} WHERE ${condition})`,
     parents: `(FROM ${qualified(reference.table)} WHERE ${condition})`,
   }
+}
+
+/**
+ * Returns the condition that the text of an UPDATE may assign to a referenced column. A trigger
+ * for all columns has no other way to tell. A comparison, as in `WHERE id = 1`, does not count.
+ */
+function mayAssignKey({ reference }: ForeignKey, keys: readonly ForeignKey[]): string {
+  const comment = String.raw`(?:--|/\*).*`
+  const gap = String.raw`(?:[^!-~]|"|${comment})*`
+  const column = `(?:${reference.columns.map(pattern).join('|')})`
+  const others = `(?:[^()"=]|"[^"]*"|${comment})*`
+  const list = String.raw`\((?:${others},)?${gap}${column}${gap}(?:,${others})?\)`
+  const assigns = statementHas(String.raw`\bset\b(?:.*,)?${gap}(?:${column}|${list})${gap}=`)
+  // ON DELETE SET NULL updates the table for a statement that does not name it.
+  const isSetByKey = keys.some(
+    (other) => isSameTable(other.table, reference.table) && 'nd'.includes(other.reference.onDelete),
+  )
+  const unlessDeleting = isSetByKey ? ` AND NOT ${statementHas(String.raw`\bdelete\b`)}` : ''
+  return `EXISTS (SELECT 1 WHERE ${assigns} OR (${isIndirect(reference.table)}${unlessDeleting}))`
+}
+
+/** A statement that does not name the table has reached it through a trigger. */
+function isIndirect({ name }: TableName): string {
+  return `NOT ${statementHas(pattern(name))}`
+}
+
+function statementHas(expression: string): string {
+  return `regexp_matches(system.main.current_query(), ${sqlString(`(?is)${expression}`)})`
+}
+
+/** Returns a regular expression that finds a name however it is quoted. */
+function pattern(name: string): string {
+  return name.replaceAll(/\W+/g, '.+')
 }
 
 function orphans(key: ForeignKey, checked: CheckedRows = {}): string {

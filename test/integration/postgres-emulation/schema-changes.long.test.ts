@@ -384,6 +384,43 @@ describe('beside a nested schema', () => {
   })
 })
 
+describe('after a change of a table in the same transaction', () => {
+  const RENAME = 'ALTER TABLE c RENAME v TO w'
+  const OWNERS = 'SELECT n FROM c JOIN p ON p.id = c.p'
+  beforeEach(() =>
+    define(`CREATE TABLE g (id int PRIMARY KEY);
+      CREATE TABLE p (id int PRIMARY KEY, n text, g int REFERENCES g ON DELETE SET NULL);
+      CREATE TABLE c (p int CONSTRAINT up REFERENCES p ON UPDATE CASCADE, v text);
+      INSERT INTO g VALUES (1); INSERT INTO p VALUES (1, 'ann', 1), (2, 'bob', 1);
+      INSERT INTO c VALUES (1)`),
+  )
+
+  it.each([
+    'UPDATE p SET id = 3 - id',
+    'UPDATE p SET n = n, /* swap */ "id" -- both\n = 3 - id',
+    'UPDATE p SET (n, id, g) = (n, 3 - id, g)',
+  ])('gives no child another parent: %s', async (sql) => {
+    await expect(inTransaction(library, [RENAME, sql])).rejects.toThrow('ON UPDATE action')
+    expect(await port(`BEGIN; ${RENAME}; ${sql}; COMMIT`)).toBe('0A000 up')
+    await define('ROLLBACK')
+    expect(await own(OWNERS)).toBe('ann')
+  })
+
+  it.each([
+    ['the library', (statements: string[]) => inTransaction(library, statements)],
+    ['the port', (statements: string[]) => define(`BEGIN; ${statements.join(';')}; COMMIT`)],
+  ])('lets %s update other columns, and keys without children', async (_, run) => {
+    await run([
+      RENAME,
+      'UPDATE p SET id = 5 WHERE id = 2',
+      `UPDATE "p" SET "n" = 'a', "g" = 1 WHERE "p"."id" = 1`,
+      `UPDATE p SET n = CASE WHEN (id = 1) THEN concat(n, id, 'b') END WHERE lower(n) = 'a'`,
+      'DELETE FROM g',
+    ])
+    expect(await own(OWNERS)).toBe('a1b')
+  })
+})
+
 it('reaches a follower, and survives a kill', async () => {
   await define(`${FAMILY}; CREATE TABLE gone (id serial)`)
   await inTransaction(library, ['ALTER TABLE parents RENAME TO p', 'DROP TABLE gone'])
