@@ -421,6 +421,29 @@ describe('after a change of a table in the same transaction', () => {
   })
 })
 
+it.each(Object.entries(INTERFACES))('keeps the record under a comment by %s', async (_, change) => {
+  const COMMENT = "SELECT coalesce(obj_description('children'::regclass), 'none')"
+  await define(FAMILY)
+  await change(`COMMENT ON TABLE Children IS 'Ann''s "kids"'`)
+  expect(await port(COMMENT)).toBe(`Ann's "kids"`)
+  await change('COMMENT ON TABLE main.children IS NULL')
+  expect(await port(COMMENT)).toBe('none')
+  expect(await port(KEYS)).toContain('REFERENCES parents(id)')
+  expect(await port('INSERT INTO children (id) VALUES (7)')).toMatch(/^428C9/)
+})
+
+it('stores a plain comment, and a whole record, as it is', async () => {
+  const COMMENTS = "SELECT comment FROM duckdb_tables() WHERE schema_name = 'main' ORDER BY 1"
+  await define('CREATE TABLE t (id serial)')
+  const record = await own(COMMENTS)
+  await send(
+    'CREATE TABLE u (id int)',
+    "COMMENT ON TABLE u IS 'mine'",
+    `COMMENT ON TABLE t IS '${record}'`,
+  )
+  expect(await own(COMMENTS)).toBe(`mine,${record}`)
+})
+
 it('reaches a follower, and survives a kill', async () => {
   await define(`${FAMILY}; CREATE TABLE gone (id serial)`)
   await inTransaction(library, ['ALTER TABLE parents RENAME TO p', 'DROP TABLE gone'])

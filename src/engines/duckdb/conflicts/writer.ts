@@ -14,7 +14,7 @@ import type { EngineConnection } from '../connections/engine-connection.ts'
 import { interruptible } from '../connections/interruptible.ts'
 import { strings } from '../raw-database.ts'
 import { ChangeFollower } from '../schema/change-follower.ts'
-import type { FollowedChange } from '../schema/followed-change.ts'
+import type { FollowUp } from '../schema/followed-change.ts'
 import { type Query, SchemaVersion } from '../schema-version.ts'
 import { readFailure } from '../sql-error.ts'
 import type { StatementClassifier } from '../statements/classifier.ts'
@@ -174,7 +174,7 @@ export class Writer implements SchemaView {
    * Prepares what must follow a change of the schema. Returns null if nothing must.
    * @throws as `beforeStatement`
    */
-  async followChange(statement: WriterStatement): Promise<FollowedChange | null> {
+  async followChange(statement: WriterStatement): Promise<FollowUp | null> {
     this.#follower ??= new ChangeFollower(this.query)
     return await this.#follower.begin(statement, async (sql) => {
       const step = { ...statement, sql, outline: sql }

@@ -3,7 +3,8 @@ import { UNTRANSLATED_MARK } from '../../../sql/table-record.ts'
 import type { EngineRequest } from '../../engine.ts'
 import type { Query } from '../schema-version.ts'
 import { readChangeTarget } from './change-target.ts'
-import { FollowedChange } from './followed-change.ts'
+import { FollowedChange, type FollowUp } from './followed-change.ts'
+import { followComment } from './followed-comment.ts'
 import { KeyTriggers } from './key-triggers.ts'
 import { StoredSchema } from './stored-schema.ts'
 
@@ -23,13 +24,14 @@ export class ChangeFollower {
   async begin(
     { sql, dividesIntegers }: Pick<EngineRequest, 'sql' | 'dividesIntegers'>,
     run: (sql: string) => Promise<unknown>,
-  ): Promise<FollowedChange | null> {
+  ): Promise<FollowUp | null> {
     // The PostgreSQL port rebuilds a table by dropping it, and its sequences must outlive that.
     const isStepOfPort = dividesIntegers === true && !sql.includes(UNTRANSLATED_MARK)
     const target = isStepOfPort ? null : readChangeTarget(sql)
     if (target === null) return null
     this.#database ??= String(await this.#query('SELECT system.main.current_database()'))
     const stored = new StoredSchema(this.#database, this.#query, run)
+    if (target.isComment) return await followComment(stored, target.path)
     return await FollowedChange.begin(stored, this.#triggers, target)
   }
 

@@ -1,4 +1,4 @@
-/** Reads which object a statement of DuckDB drops, replaces or alters. */
+/** Reads which object a statement of DuckDB drops, replaces, alters or comments on. */
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 import { stringValue } from '../../../sql/quoting.ts'
 import { explainPrefix } from '../statements/statement-policy.ts'
@@ -9,6 +9,7 @@ export interface ChangeTarget {
   /** The parts of the object's name. */
   readonly path: readonly string[]
   readonly isAlter: boolean
+  readonly isComment: boolean
   readonly isRename: boolean
   readonly isReplace: boolean
   /** Whether the object or one of its columns is dropped, replaced or renamed. */
@@ -32,8 +33,10 @@ export function readChangeTarget(sql: string): ChangeTarget | null {
   }
   const isAlter = take('ALTER')
   const isReplace = !isAlter && take('CREATE', 'OR', 'REPLACE')
-  if (!isAlter && !isReplace && !take('DROP')) return null
+  const isComment = !isAlter && !isReplace && take('COMMENT', 'ON')
+  if (!isAlter && !isReplace && !isComment && !take('DROP')) return null
   const kind = keywordAt(at++)
+  if (isComment && kind !== 'TABLE') return null
   // Only tables and sequences have a part in records, but CASCADE may reach them from any object.
   const isCascade = !isReplace && keywordAt(tokens.length - 1) === 'CASCADE'
   if (!isCascade && kind !== 'TABLE' && kind !== 'SEQUENCE' && kind !== 'INDEX') return null
@@ -44,8 +47,8 @@ export function readChangeTarget(sql: string): ChangeTarget | null {
     path.push(nameOf(sql, tokens[at + 1]))
   if (isAlter && take('ADD')) return null
   const isRename = isAlter && take('RENAME')
-  const removesName = !isAlter || isRename || take('DROP')
-  return { kind, path, isAlter, isRename, isReplace, removesName, isCascade }
+  const removesName = isAlter ? isRename || take('DROP') : !isComment
+  return { kind, path, isAlter, isComment, isRename, isReplace, removesName, isCascade }
 }
 
 /** DuckDB also takes a string for a name. */

@@ -5,7 +5,6 @@
  */
 import { MeshError } from '../../../base/errors.ts'
 import {
-  commentOn,
   type Constraint,
   hasPostgresRules,
   isSameTable,
@@ -45,7 +44,12 @@ interface Before {
   readonly altered: AlteredTable | undefined
 }
 
-export class FollowedChange {
+export interface FollowUp {
+  /** Call it after the statement has succeeded. */
+  finish(): Promise<void>
+}
+
+export class FollowedChange implements FollowUp {
   readonly #stored: StoredSchema
   readonly #triggers: KeyTriggers
   readonly #target: ChangeTarget
@@ -177,8 +181,7 @@ export class FollowedChange {
   async #writeRecords(successors: ReadonlyMap<StoredTable, StoredTable>): Promise<void> {
     for (const [old, table] of successors) {
       if (JSON.stringify(table.record) === this.#before.records.get(old)) continue
-      const comment = JSON.stringify({ postgres: table.record })
-      await this.#stored.change(commentOn(`TABLE ${qualified(table)}`, comment))
+      await this.#stored.writeRecord(table, table.record)
     }
   }
 }

@@ -4,6 +4,7 @@ import { nameValue, sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { constraintName } from '../../../sql/schema/constraint-name.ts'
 import {
   type ColumnNotes,
+  commentOn,
   type Constraint,
   type Index,
   isSameName,
@@ -64,6 +65,19 @@ export class StoredSchema {
       hasPrimaryKey: hasKey === 'true',
       record: parseTableRecord<EditedRecord>(comment),
     }))
+  }
+
+  async comment({ id }: StoredTable): Promise<string | null> {
+    const [text = '[null]'] = (
+      await this.query(`SELECT system.main.to_json([comment]) FROM system.main.duckdb_tables()
+        WHERE ${IN_DATABASE} AND table_oid = ${id}`)
+    ).flat()
+    const [comment] = JSON.parse(text) as [string | null]
+    return comment
+  }
+
+  async writeRecord(table: TableName, record: TableRecord | null): Promise<void> {
+    await this.change(commentOn(`TABLE ${qualified(table)}`, JSON.stringify({ postgres: record })))
   }
 
   async columns(table: TableName): Promise<StoredColumn[]> {
