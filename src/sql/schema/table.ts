@@ -143,6 +143,11 @@ export function isSameList(one: readonly string[], other: readonly string[]): bo
   return one.length === other.length && one.every((name, at) => isSameName(name, other[at] ?? ''))
 }
 
+/** Whether two keys have the same columns, in any order. */
+export function isSameSet(one: readonly string[], other: readonly string[]): boolean {
+  return isSameList(one.map(fold).toSorted(), other.map(fold).toSorted())
+}
+
 /** Whether a permanent table was defined by PostgreSQL's rules. */
 export function hasPostgresRules(
   schema: string,

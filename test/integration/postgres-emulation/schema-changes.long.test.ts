@@ -444,6 +444,31 @@ it('stores a plain comment, and a whole record, as it is', async () => {
   expect(await own(COMMENTS)).toBe(`mine,${record}`)
 })
 
+describe.each([
+  ['the library', own],
+  ['the port', define],
+])('the unique index that a key needs, through %s', (_, change) => {
+  beforeEach(() =>
+    define(`CREATE TABLE p (id serial, a int, "b c" int);
+      CREATE UNIQUE INDEX one ON p (a, "b c");
+      CREATE TABLE c (a int, b int, CONSTRAINT up FOREIGN KEY (b, a) REFERENCES p ("b c", a))`),
+  )
+
+  it('is dropped only with the key', async () => {
+    await expect(change('DROP INDEX one')).rejects.toThrow(/cannot drop index/i)
+    expect(await port('DROP INDEX one')).toMatch(/^2BP01/)
+    await change('DROP INDEX one CASCADE')
+    expect([await port(KEYS), await own(TRIGGERS)]).toEqual(['', '0|0'])
+  })
+
+  it('is dropped if another takes its place', async () => {
+    await define('CREATE UNIQUE INDEX two ON p ("b c", a); CREATE UNIQUE INDEX three ON p (a)')
+    await change('DROP INDEX one')
+    await change('DROP INDEX three')
+    expect(await port('INSERT INTO c VALUES (1, 1)')).toBe('23503 up')
+  })
+})
+
 it('reaches a follower, and survives a kill', async () => {
   await define(`${FAMILY}; CREATE TABLE gone (id serial)`)
   await inTransaction(library, ['ALTER TABLE parents RENAME TO p', 'DROP TABLE gone'])

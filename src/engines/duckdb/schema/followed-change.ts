@@ -16,6 +16,7 @@ import type { ChangeTarget } from './change-target.ts'
 import { type KeyTriggers, withKeys } from './key-triggers.ts'
 import { dropOrphans, type OwnedSequence, ownedSequences, usesSequence } from './owned-sequences.ts'
 import {
+  dropKeysOnIndex,
   dropKeysTo,
   followColumns,
   keepKeyNames,
@@ -42,6 +43,8 @@ interface Before {
   /** The table whose triggers have been dropped. */
   readonly lifted: StoredTable | undefined
   readonly altered: AlteredTable | undefined
+  /** The tables that lose a key with the index that the statement drops. */
+  readonly unkeyed: readonly TableName[]
 }
 
 export interface FollowUp {
@@ -86,6 +89,11 @@ export class FollowedChange implements FollowUp {
     const enforcedKeys = await triggers.enforcedKeys(stored, tables)
     if (target.isReplace && table !== undefined) checkReplaceable(table, enforcedKeys)
     const keyedTables = withKeys(tables, enforcedKeys)
+    const dropsIndex = target.kind === 'INDEX' && !target.isAlter
+    const lostKeys = dropsIndex ? await dropKeysOnIndex(stored, tables, target.path) : []
+    const needed = lostKeys.find(({ constraint }) => enforcedKeys.has(constraint))
+    if (needed !== undefined && !target.isCascade) throw stillNeeded(target, needed)
+    const unkeyed = lostKeys.map((key) => key.table)
     const lifted = target.removesName ? table : undefined
     if (lifted !== undefined) await triggers.lift(stored, keyedTables, lifted)
     const altered =
@@ -99,7 +107,7 @@ export class FollowedChange implements FollowUp {
       keepKeyNames(table.record, await stored.uniqueKeys(table))
     const sequences = ownedSequences(tables)
     const before = { tables, records, sequences, enforcedKeys, keyedTables, lifted, altered }
-    return new FollowedChange(stored, triggers, target, before)
+    return new FollowedChange(stored, triggers, target, { ...before, unkeyed })
   }
 
   /**
@@ -107,7 +115,7 @@ export class FollowedChange implements FollowUp {
    * @throws MeshError ERR_SQL if an enforced key refers to a table that was dropped without CASCADE
    */
   async finish(): Promise<void> {
-    const { tables, sequences, enforcedKeys, keyedTables, lifted } = this.#before
+    const { tables, sequences, enforcedKeys, keyedTables, lifted, unkeyed } = this.#before
     const successors = await this.#findSuccessors()
     const remaining = [...successors.values()]
     const dropped = tables.filter((table) => !successors.has(table))
@@ -119,7 +127,7 @@ export class FollowedChange implements FollowUp {
     await this.#writeRecords(successors)
     const touched = [lifted, lifted && successors.get(lifted), ...dropped].filter((each) => !!each)
     const keyed = withKeys(remaining, enforcedKeys)
-    await this.#triggers.restore(this.#stored, keyedTables, keyed, touched)
+    await this.#triggers.restore(this.#stored, keyedTables, keyed, [...touched, ...unkeyed])
     // The new table may hold the old rows, so its sequences must not start again.
     if (this.#target.isReplace) return
     const stillOwned = new Set(ownedSequences(remaining).map(qualified))
@@ -205,6 +213,14 @@ function stillReferenced({ table, constraint }: LostKey): MeshError {
   return dependencyError(
     `Cannot drop table "${parent}", because ${key} refers to it.`,
     'Use DROP TABLE … CASCADE, which drops the foreign key too.',
+  )
+}
+
+function stillNeeded({ path }: ChangeTarget, { table, constraint }: LostKey): MeshError {
+  const key = `the foreign key "${constraint.name}" of table "${table.name}"`
+  return dependencyError(
+    `Cannot drop index "${path.at(-1)}", because ${key} needs it.`,
+    'Use DROP INDEX … CASCADE, which drops the foreign key too.',
   )
 }
 

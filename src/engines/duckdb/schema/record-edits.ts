@@ -8,27 +8,55 @@ import {
   type Constraint,
   isSameList,
   isSameName,
+  isSameSet,
   isSameTable,
   type Reference,
   type TableName,
 } from '../../../sql/schema/table.ts'
-import type { EditedRecord, StoredColumn, StoredTable } from './stored-schema.ts'
+import type { EditedRecord, StoredColumn, StoredSchema, StoredTable } from './stored-schema.ts'
 
-/** A foreign key that has lost the table that it refers to. */
+/** A foreign key that has lost the table or the unique index that it refers to. */
 export interface LostKey {
   readonly table: TableName
   readonly constraint: Constraint
 }
 
-/** Removes the foreign keys that refer to a dropped table, and returns them. */
-export function dropKeysTo(tables: readonly StoredTable[], dropped: TableName): LostKey[] {
+/** Removes the foreign keys to a table, or only those to its `columns`, and returns them. */
+export function dropKeysTo(
+  tables: readonly StoredTable[],
+  parent: TableName,
+  columns?: readonly string[],
+): LostKey[] {
   return tables.flatMap((table) => {
     const { record } = table
     if (record === null) return []
-    const lost = record.constraints.filter((constraint) => refersTo(constraint, dropped))
+    const lost = record.constraints.filter(
+      (key) =>
+        refersTo(key, parent) && (!columns || isSameSet(columns, key.reference?.columns ?? [])),
+    )
     record.constraints = record.constraints.filter((constraint) => !lost.includes(constraint))
     return lost.map((constraint) => ({ table, constraint }))
   })
+}
+
+/** Removes the foreign keys that need a unique index which is about to go, and returns them. */
+export async function dropKeysOnIndex(
+  stored: StoredSchema,
+  tables: readonly StoredTable[],
+  path: readonly string[],
+): Promise<LostKey[]> {
+  const indexes = await stored.uniqueIndexes()
+  const index = indexes.find((each) => stored.isNamed(each, path))
+  if (index === undefined) return []
+  const parent = { schema: index.schema, name: index.table }
+  const others = [
+    ...(await stored.uniqueKeys(parent)),
+    ...indexes.filter(
+      (each) => each !== index && isSameTable({ schema: each.schema, name: each.table }, parent),
+    ),
+  ]
+  if (others.some(({ columns }) => isSameSet(columns, index.columns))) return []
+  return dropKeysTo(tables, parent, index.columns)
 }
 
 export function renameTable(tables: readonly StoredTable[], from: TableName, to: string): void {

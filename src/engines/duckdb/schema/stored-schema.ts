@@ -36,6 +36,12 @@ export interface StoredColumn {
   readonly default: string
 }
 
+export interface UniqueIndex extends TableName {
+  readonly table: string
+  /** The names of its columns, or its expressions. */
+  readonly columns: readonly string[]
+}
+
 /** The queries call functions by their full names, because a macro may hide a short one. */
 export const IN_DATABASE = 'database_name = system.main.current_database()'
 /** Leaves out nested schemas: DuckDB lists `bak.s.t` as `s.t`. Their objects have no records. */
@@ -96,6 +102,17 @@ export class StoredSchema {
       const key = JSON.parse(text) as { constraint_type: string; constraint_column_names: string[] }
       const kind = key.constraint_type === 'UNIQUE' ? 'u' : 'p'
       return { name: constraintName(key), kind, columns: key.constraint_column_names }
+    })
+  }
+
+  async uniqueIndexes(): Promise<UniqueIndex[]> {
+    const rows = await this.query(`SELECT schema_name, index_name, table_name,
+      system.main.to_json(coalesce(TRY_CAST(expressions AS VARCHAR[]), []))
+      FROM system.main.duckdb_indexes() WHERE ${IN_TOP_SCHEMA} AND is_unique`)
+    return rows.map(([schema = '', name = '', table = '', list = '']) => {
+      const keys = JSON.parse(list) as Array<string | null>
+      const columns = keys.map((key) => (key?.startsWith('"') ? nameValue(key) : String(key)))
+      return { schema, name, table, columns }
     })
   }
 

@@ -2,6 +2,8 @@
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
+import type { ForeignKey } from '../../../sql/schema/foreign-keys.ts'
+import { dropDependents, keysTo } from './alter-table.ts'
 import { nullsNotDistinct } from './definitions.ts'
 import { type Definition, expressionSql } from './expressions.ts'
 import type { Draft } from './draft.ts'
@@ -10,12 +12,13 @@ import { findToken, itemEnd, startOf } from './source.ts'
 import { createIndex } from './table-sql.ts'
 import {
   type Index,
+  isSameSet,
   isSameTable,
   qualified,
   type Table,
   type TableName,
 } from '../../../sql/schema/table.ts'
-import { isBuilt } from './tables.ts'
+import { isBuilt, uniqueKeysOf } from './tables.ts'
 
 /**
  * @param hasUpdated whether the transaction has updated rows, after which DuckDB builds no index
@@ -80,12 +83,19 @@ export function findIndex(draft: Draft, wanted: TableName): readonly [Table, Ind
 }
 
 /** @throws SessionError */
-export function dropIndex(draft: Draft, name: TableName, mayMiss: boolean): void {
+export function dropIndex(draft: Draft, name: TableName, statement: Fields): void {
   const found = findIndex(draft, name)
-  if (found === undefined && mayMiss) return
+  if (found === undefined && statement['missing_ok'] === true) return
   if (found === undefined) throw new SessionError('42704', `index "${name.name}" does not exist`)
   const [table, index] = found
+  const isBacked = ({ reference }: ForeignKey): boolean =>
+    uniqueKeysOf(table).some(({ columns }) => isSameSet(columns, reference.columns))
+  // An outline lacks the unique keys that may take the place of the index.
+  const isKnown = draft.need(table).outline === undefined
+  const backed = index.isUnique && isKnown ? keysTo(draft, table).filter(isBacked) : []
   table.indexes = table.indexes.filter((other) => other !== index)
+  const dependents = backed.filter((key) => !isBacked(key))
+  dropDependents(draft, dependents, statement, `index ${index.name}`)
   // DuckDB keeps enforcing a dropped index until the commit.
   if (index.isUnique && !draft.hasEngineRules) draft.rebuild(table)
   else draft.change(table, ...(isBuilt(index) ? [`DROP INDEX ${qualified(name)}`] : []))

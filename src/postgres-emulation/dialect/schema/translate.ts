@@ -240,7 +240,7 @@ function drop(translation: Translation): void {
   const names = objects.map((each) => draft.dottedName(namesOf(unwrap(each)[1]['items'])))
   switch (fields['removeType']) {
     case 'OBJECT_INDEX':
-      for (const name of names) dropIndex(draft, name, mayMiss)
+      for (const name of names) dropIndex(draft, name, fields)
       return
     case 'OBJECT_TABLE': {
       const present = names.filter((name) => !mayMiss || draft.find(name) !== undefined)
