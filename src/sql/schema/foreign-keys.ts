@@ -122,7 +122,10 @@ export function changedTriggers(
   )
   const isChanged = (key: ForeignKey): boolean =>
     isTouched(key) || (hasCircle && inCircle(key, old) !== inCircle(key, now))
-  return [triggersOf(old.filter(isChanged), old), triggersOf(now.filter(isChanged), now)]
+  return [
+    triggersOf(old.filter(isChanged), old, before),
+    triggersOf(now.filter(isChanged), now, after),
+  ]
 }
 
 /** Returns the name of a trigger that each enforced key has. */
@@ -134,7 +137,11 @@ function triggerName(role: string, table: TableName, constraint: Constraint): st
   return `${TRIGGER_PREFIX}${role} ${qualified(table)} ${constraint.name}`
 }
 
-function triggersOf(wanted: readonly ForeignKey[], keys: readonly ForeignKey[]): Trigger[] {
+function triggersOf(
+  wanted: readonly ForeignKey[],
+  keys: readonly ForeignKey[],
+  tables: readonly Table[],
+): Trigger[] {
   return wanted.flatMap((key) => {
     const { table, constraint, reference } = key
     const parent = reference.table
@@ -174,7 +181,9 @@ function triggersOf(wanted: readonly ForeignKey[], keys: readonly ForeignKey[]):
           ? { parents: `(FROM ${qualified(parent)} WHERE ${condition})` }
           : {},
       )
-    const isUnchanged = `rowid < ${FIRST_NEW_ROW}`
+    // Without their numbers, all rows count as changed.
+    const isUnnumbered = tables.some((each) => isSameTable(each, parent) && hidesRowNumbers(each))
+    const isUnchanged = isUnnumbered ? 'false' : `rowid < ${FIRST_NEW_ROW}`
     const onKeyUpdate = amongParents(isUnchanged)
     const onUpdate = amongParents(`${isUnchanged} OR NOT ${mayAssignKey(key, keys)}`)
     return [
@@ -220,11 +229,14 @@ function rowsWith(
   return `(SELECT stored_row.* FROM ${qualified(table)} stored_row ${joins.join(' ')})`
 }
 
+/** A column named rowid hides DuckDB's numbers of the rows. */
+function hidesRowNumbers({ columns, outline = '' }: Table): boolean {
+  return columns.some(({ name }) => isSameName(name, 'rowid')) || /\browid\b/i.test(outline)
+}
+
 /** Finds new rows by their numbers: with REFERENCING NEW TABLE, DuckDB refuses upserts. */
 function newChildren({ table, constraint, reference }: ForeignKey): CheckedRows {
-  // A column of that name hides the numbers.
-  const hasRowid = table.columns.some(({ name }) => isSameName(name, 'rowid'))
-  if (hasRowid || /\browid\b/i.test(table.outline ?? '')) return {}
+  if (hidesRowNumbers(table)) return {}
   const children = `(FROM ${qualified(table)} WHERE rowid >= ${FIRST_NEW_ROW})`
   return {
     children,

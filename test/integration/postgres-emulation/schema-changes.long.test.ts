@@ -469,6 +469,25 @@ describe.each([
   })
 })
 
+describe.each([
+  ['the library', own],
+  ['the port', define],
+])('a column that %s names rowid', (_, change) => {
+  beforeEach(() =>
+    define(`CREATE TABLE p (id int PRIMARY KEY, n int);
+      CREATE TABLE c (p int CONSTRAINT up REFERENCES p ON UPDATE CASCADE, n int);
+      INSERT INTO p VALUES (1, 1), (2, 2); INSERT INTO c VALUES (1)`),
+  )
+
+  it.each(['ADD rowid int DEFAULT 0', 'RENAME n TO "RowId"'])('keeps the key: %s', async (sql) => {
+    await change(`ALTER TABLE c ${sql}`)
+    expect(await port('INSERT INTO c (p) VALUES (9)')).toBe('23503 up')
+    await change(`ALTER TABLE p ${sql}`)
+    expect(await port('UPDATE p SET id = 3 - id')).toBe('0A000 up')
+    expect(await own('UPDATE p SET rowid = 5 WHERE id = 1 RETURNING id')).toBe('1')
+  })
+})
+
 it('reaches a follower, and survives a kill', async () => {
   await define(`${FAMILY}; CREATE TABLE gone (id serial)`)
   await inTransaction(library, ['ALTER TABLE parents RENAME TO p', 'DROP TABLE gone'])

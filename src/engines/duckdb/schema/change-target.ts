@@ -12,7 +12,7 @@ export interface ChangeTarget {
   readonly isComment: boolean
   readonly isRename: boolean
   readonly isReplace: boolean
-  /** Whether the object or one of its columns is dropped, replaced or renamed. */
+  /** Whether the object or one of its columns is dropped, replaced, renamed or hidden. */
   readonly removesName: boolean
   readonly isCascade: boolean
 }
@@ -45,9 +45,11 @@ export function readChangeTarget(sql: string): ChangeTarget | null {
   const path = [nameOf(sql, tokens[at++])]
   for (; tokens[at]?.kind === 'mark' && tokens[at]?.text === '.'; at += 2)
     path.push(nameOf(sql, tokens[at + 1]))
-  if (isAlter && take('ADD')) return null
+  const adds = isAlter && take('ADD')
+  // A column named rowid hides DuckDB's own, which the triggers of keys use.
+  if (adds && !/rowid/i.test(sql)) return null
   const isRename = isAlter && take('RENAME')
-  const removesName = isAlter ? isRename || take('DROP') : !isComment
+  const removesName = isAlter ? adds || isRename || take('DROP') : !isComment
   return { kind, path, isAlter, isComment, isRename, isReplace, removesName, isCascade }
 }
 
