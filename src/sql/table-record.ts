@@ -47,6 +47,44 @@ interface RecordLists {
   readonly quoted?: readonly string[] | undefined
 }
 
+type Check = (value: unknown) => boolean
+
+const isText: Check = (value) => typeof value === 'string'
+
+function optional(check: Check): Check {
+  return (value) => value === undefined || check(value)
+}
+
+function listOf(check: Check): Check {
+  return (value) => Array.isArray(value) && value.every(check)
+}
+
+function objectWith(fields: Readonly<Record<string, Check>>): Check {
+  const checks = Object.entries(fields)
+  return (value) =>
+    typeof value === 'object' &&
+    value !== null &&
+    checks.every(([name, check]) => check((value as Record<string, unknown>)[name]))
+}
+
+const isNamed = objectWith({ name: isText })
+const isTexts = listOf(isText)
+const isReference = objectWith({
+  table: objectWith({ schema: isText, name: isText }),
+  columns: isTexts,
+})
+/** Checks the names and lists that readers of a record rely on. */
+const isRecord = objectWith({
+  columns: listOf(
+    objectWith({ name: isText, declared: optional(isNamed), sequence: optional(isNamed) }),
+  ),
+  constraints: listOf(
+    objectWith({ name: isText, columns: isTexts, reference: optional(isReference) }),
+  ),
+  indexes: listOf(objectWith({ name: isText, keys: listOf(objectWith({ sql: isText })) })),
+  quoted: optional(isTexts),
+})
+
 /** Returns null for an ordinary comment. */
 export function parseTableRecord<Parsed extends RecordLists>(
   comment: string | null,
@@ -54,7 +92,7 @@ export function parseTableRecord<Parsed extends RecordLists>(
   if (comment?.startsWith(RECORD_START) !== true) return null
   try {
     const { postgres: record } = JSON.parse(comment) as { postgres: Parsed }
-    return [record.columns, record.constraints, record.indexes].every(Array.isArray) ? record : null
+    return isRecord(record) ? record : null
   } catch {
     return null // A user wrote a comment that happens to begin like the record.
   }

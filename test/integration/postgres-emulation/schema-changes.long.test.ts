@@ -488,6 +488,18 @@ describe.each([
   })
 })
 
+it.each([
+  '"columns":[null],"constraints":[],"indexes":[]',
+  '"columns":[{"name":"x","sequence":{}}],"constraints":[],"indexes":[]',
+  '"columns":[],"constraints":[{"name":"k","columns":[],"reference":{}}],"indexes":[]',
+  '"columns":[],"constraints":[],"indexes":[null]',
+])('takes a comment with %s for an ordinary one', async (lists) => {
+  const comment = `{"postgres":{${lists}}}`
+  await define('CREATE TABLE t (id serial)')
+  await send('CREATE TABLE a (x int)', `COMMENT ON TABLE a IS '${comment}'`, 'DROP TABLE t')
+  expect(await port("SELECT obj_description('a'::regclass)")).toBe(comment)
+})
+
 it('reaches a follower, and survives a kill', async () => {
   await define(`${FAMILY}; CREATE TABLE gone (id serial)`)
   await inTransaction(library, ['ALTER TABLE parents RENAME TO p', 'DROP TABLE gone'])
