@@ -273,7 +273,9 @@ function allAfterUpsert({ table, reference }: ForeignKey): CheckedRows {
 function mayAssignKey({ reference }: ForeignKey, keys: readonly ForeignKey[]): string {
   const comment = String.raw`(?:--|/\*).*`
   const gap = String.raw`(?:[^!-~]|"|${comment})*`
-  const column = `(?:${reference.columns.map(pattern).join('|')})`
+  const exactly = (name: string): string =>
+    name.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`).replaceAll('"', '""')
+  const column = `(?:${reference.columns.map(exactly).join('|')})`
   const others = `(?:[^()"=]|"[^"]*"|${comment})*`
   const list = String.raw`\((?:${others},)?${gap}${column}${gap}(?:,${others})?\)`
   const assigns = statementHas(String.raw`\bset\b(?:.*,)?${gap}(?:${column}|${list})${gap}=`)

@@ -500,6 +500,15 @@ it.each([
   expect(await port("SELECT obj_description('a'::regclass)")).toBe(comment)
 })
 
+it('tells a key from other columns by a name outside of ASCII', async () => {
+  await define(`CREATE TABLE p ("ключ (№)" int PRIMARY KEY, n serial);
+    CREATE TABLE c (p int REFERENCES p ON UPDATE CASCADE, v text);
+    INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1)`)
+  await inTransaction(library, ['ALTER TABLE c RENAME v TO w', 'UPDATE p SET n = 5'])
+  const swap = ['ALTER TABLE c RENAME w TO v', 'UPDATE p SET "ключ (№)" = 3 - "ключ (№)"']
+  await expect(inTransaction(library, swap)).rejects.toThrow('ON UPDATE action')
+})
+
 it('reaches a follower, and survives a kill', async () => {
   await define(`${FAMILY}; CREATE TABLE gone (id serial)`)
   await inTransaction(library, ['ALTER TABLE parents RENAME TO p', 'DROP TABLE gone'])
