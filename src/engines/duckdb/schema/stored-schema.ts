@@ -116,7 +116,7 @@ export class StoredSchema {
     })
   }
 
-  /** Whether the parts of a name in a statement stand for the object, whose schema is not nested. */
+  /** Whether the parts of a name in a statement stand for this object of a top-level schema. */
   isNamed({ schema, name }: TableName, path: readonly string[]): boolean {
     const [last = '', qualifier = 'main', database = this.database] = path.toReversed()
     if (path.length > 3 || !isSameName(database, this.database)) return false
