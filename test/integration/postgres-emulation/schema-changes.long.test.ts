@@ -1,7 +1,7 @@
 /** Tables that the PostgreSQL port created are dropped and renamed alike by every interface. */
 import { join } from 'node:path'
 import pg from 'pg'
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { connect } from '../../../src/client/connect.ts'
 import type { Client } from '../../../src/client/types.ts'
 import { collect } from '../../support/collect.ts'
@@ -177,15 +177,6 @@ describe.each(Object.entries(INTERFACES))('through %s', (_, change) => {
   })
 })
 
-it.each([
-  ['the library', own],
-  ['the port', define],
-])('drops the sequence and the key of a table that %s replaces', async (_, change) => {
-  await define(FAMILY)
-  await change('CREATE OR REPLACE TABLE children (id int)')
-  expect([await own(SEQUENCES), await own(TRIGGERS)]).toEqual(['parents_id_seq', '0|0'])
-})
-
 it('drops the keys to the tables of a dropped schema', async () => {
   await define(`CREATE SCHEMA other; CREATE TABLE other.p (id serial PRIMARY KEY);
     CREATE TABLE c (p int REFERENCES other.p)`)
@@ -330,6 +321,192 @@ it('follows a key that nothing enforces', async () => {
     '',
     'mine',
   ])
+})
+
+it('refuses to replace a table that has a foreign key', async () => {
+  await define(FAMILY)
+  const sql = 'CREATE OR REPLACE TABLE children AS FROM children AS cascade'
+  await expect(own(sql)).rejects.toMatchObject({
+    code: 'ERR_SQL',
+    message: expect.stringContaining('"has_parent"'),
+    nextStep: expect.stringContaining('DROP TABLE'),
+    details: { kind: 'Dependency' },
+  })
+  expect(await port('CREATE OR REPLACE TABLE children (id int)')).toMatch(/^2BP01 .*has_parent/)
+  await expect(own('CREATE OR REPLACE TABLE parents AS SELECT 1 AS cascade')).rejects.toThrow(
+    'has_parent',
+  )
+  expect(await port('INSERT INTO children (parent) VALUES (9)')).toBe('23503 has_parent')
+})
+
+it.each([
+  ['the library', own],
+  ['the port', define],
+])('keeps the sequence of a table that %s replaces', async (_, change) => {
+  await define('CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t DEFAULT VALUES')
+  await change('CREATE OR REPLACE TABLE t AS SELECT * FROM t')
+  expect(await own("INSERT INTO t VALUES (nextval('t_id_seq')) RETURNING id")).toBe('2')
+})
+
+describe('beside a nested schema', () => {
+  beforeEach(async () => {
+    await define(`CREATE SCHEMA other; CREATE TABLE other.p (id serial PRIMARY KEY);
+      CREATE TABLE other.c (p int CONSTRAINT up REFERENCES other.p)`)
+    await send('CREATE SCHEMA bak', 'CREATE SCHEMA bak.other')
+    return () => send('DROP SCHEMA IF EXISTS bak CASCADE', 'DROP SCHEMA other CASCADE')
+  })
+  afterEach(() => send('DROP SCHEMA IF EXISTS bak CASCADE'))
+
+  it.each([
+    'DROP SCHEMA bak CASCADE',
+    'DROP TABLE bak.other.p',
+    'DROP TABLE IF EXISTS nothing',
+    'ALTER TABLE bak.other.p RENAME TO q',
+    'DROP SEQUENCE bak.other.p_id_seq',
+  ])('keeps the key and the sequence of a namesake after %s', async (sql) => {
+    await send('CREATE TABLE bak.other.p AS FROM other.p', 'CREATE SEQUENCE bak.other.p_id_seq')
+    await send(sql, 'DROP SCHEMA IF EXISTS bak CASCADE')
+    expect(await port('INSERT INTO other.c VALUES (9)')).toBe('23503 up')
+    await send('DROP TABLE other.p CASCADE')
+    expect(await own(SEQUENCES)).toBe('')
+  })
+
+  it.each([
+    ['other.p_id_seq', 'p_id_seq,p_id_seq'],
+    ['bak.other.p_id_seq', 'p_id_seq'],
+  ])('keeps only the sequence that a nested table uses: %s', async (name, sequences) => {
+    await send(
+      'CREATE SEQUENCE bak.other.p_id_seq',
+      `CREATE TABLE bak.other.t (id int DEFAULT nextval('${name}'))`,
+      'DROP TABLE other.p CASCADE',
+    )
+    expect(await own(SEQUENCES)).toBe(sequences)
+  })
+})
+
+describe('after a change of a table in the same transaction', () => {
+  const RENAME = 'ALTER TABLE c RENAME v TO w'
+  const OWNERS = 'SELECT n FROM c JOIN p ON p.id = c.p'
+  beforeEach(() =>
+    define(`CREATE TABLE g (id int PRIMARY KEY);
+      CREATE TABLE p (id int PRIMARY KEY, n text, g int REFERENCES g ON DELETE SET NULL);
+      CREATE TABLE c (p int CONSTRAINT up REFERENCES p ON UPDATE CASCADE, v text);
+      INSERT INTO g VALUES (1); INSERT INTO p VALUES (1, 'ann', 1), (2, 'bob', 1);
+      INSERT INTO c VALUES (1)`),
+  )
+
+  it.each([
+    'UPDATE p SET id = 3 - id',
+    'UPDATE p SET n = n, /* swap */ "id" -- both\n = 3 - id',
+    'UPDATE p SET (n, id, g) = (n, 3 - id, g)',
+  ])('gives no child another parent: %s', async (sql) => {
+    await expect(inTransaction(library, [RENAME, sql])).rejects.toThrow('ON UPDATE action')
+    expect(await port(`BEGIN; ${RENAME}; ${sql}; COMMIT`)).toBe('0A000 up')
+    await define('ROLLBACK')
+    expect(await own(OWNERS)).toBe('ann')
+  })
+
+  it.each([
+    ['the library', (statements: string[]) => inTransaction(library, statements)],
+    ['the port', (statements: string[]) => define(`BEGIN; ${statements.join(';')}; COMMIT`)],
+  ])('lets %s update other columns, and keys without children', async (_, run) => {
+    await run([
+      RENAME,
+      'UPDATE p SET id = 5 WHERE id = 2',
+      `UPDATE "p" SET "n" = 'a', "g" = 1 WHERE "p"."id" = 1`,
+      `UPDATE p SET n = CASE WHEN (id = 1) THEN concat(n, id, 'b') END WHERE lower(n) = 'a'`,
+      'DELETE FROM g',
+    ])
+    expect(await own(OWNERS)).toBe('a1b')
+  })
+})
+
+it.each(Object.entries(INTERFACES))('keeps the record under a comment by %s', async (_, change) => {
+  const COMMENT = "SELECT coalesce(obj_description('children'::regclass), 'none')"
+  await define(FAMILY)
+  await change(`COMMENT ON TABLE Children IS 'Ann''s "kids"'`)
+  expect(await port(COMMENT)).toBe(`Ann's "kids"`)
+  await change('COMMENT ON TABLE main.children IS NULL')
+  expect(await port(COMMENT)).toBe('none')
+  expect(await port(KEYS)).toContain('REFERENCES parents(id)')
+  expect(await port('INSERT INTO children (id) VALUES (7)')).toMatch(/^428C9/)
+})
+
+it('stores a plain comment, and a whole record, as it is', async () => {
+  const COMMENTS = "SELECT comment FROM duckdb_tables() WHERE schema_name = 'main' ORDER BY 1"
+  await define('CREATE TABLE t (id serial)')
+  const record = await own(COMMENTS)
+  await send(
+    'CREATE TABLE u (id int)',
+    "COMMENT ON TABLE u IS 'mine'",
+    `COMMENT ON TABLE t IS '${record}'`,
+  )
+  expect(await own(COMMENTS)).toBe(`mine,${record}`)
+})
+
+describe.each([
+  ['the library', own],
+  ['the port', define],
+])('the unique index that a key needs, through %s', (_, change) => {
+  beforeEach(() =>
+    define(`CREATE TABLE p (id serial, a int, "b c" int);
+      CREATE UNIQUE INDEX one ON p (a, "b c");
+      CREATE TABLE c (a int, b int, CONSTRAINT up FOREIGN KEY (b, a) REFERENCES p ("b c", a))`),
+  )
+
+  it('is dropped only with the key', async () => {
+    await expect(change('DROP INDEX one')).rejects.toThrow(/cannot drop index/i)
+    expect(await port('DROP INDEX one')).toMatch(/^2BP01/)
+    await change('DROP INDEX one CASCADE')
+    expect([await port(KEYS), await own(TRIGGERS)]).toEqual(['', '0|0'])
+  })
+
+  it('is dropped if another takes its place', async () => {
+    await define('CREATE UNIQUE INDEX two ON p ("b c", a); CREATE UNIQUE INDEX three ON p (a)')
+    await change('DROP INDEX one')
+    await change('DROP INDEX three')
+    expect(await port('INSERT INTO c VALUES (1, 1)')).toBe('23503 up')
+  })
+})
+
+describe.each([
+  ['the library', own],
+  ['the port', define],
+])('a column that %s names rowid', (_, change) => {
+  beforeEach(() =>
+    define(`CREATE TABLE p (id int PRIMARY KEY, n int);
+      CREATE TABLE c (p int CONSTRAINT up REFERENCES p ON UPDATE CASCADE, n int);
+      INSERT INTO p VALUES (1, 1), (2, 2); INSERT INTO c VALUES (1)`),
+  )
+
+  it.each(['ADD rowid int DEFAULT 0', 'RENAME n TO "RowId"'])('keeps the key: %s', async (sql) => {
+    await change(`ALTER TABLE c ${sql}`)
+    expect(await port('INSERT INTO c (p) VALUES (9)')).toBe('23503 up')
+    await change(`ALTER TABLE p ${sql}`)
+    expect(await port('UPDATE p SET id = 3 - id')).toBe('0A000 up')
+    expect(await own('UPDATE p SET rowid = 5 WHERE id = 1 RETURNING id')).toBe('1')
+  })
+})
+
+it.each([
+  '"columns":[null],"constraints":[],"indexes":[]',
+  '"columns":[{"name":"x","sequence":{}}],"constraints":[],"indexes":[]',
+  '"columns":[],"constraints":[{"name":"k","columns":[],"reference":{}}],"indexes":[]',
+  '"columns":[],"constraints":[],"indexes":[null]',
+])('takes a comment with %s for an ordinary one', async (lists) => {
+  const comment = `{"postgres":{${lists}}}`
+  await define('CREATE TABLE t (id serial)')
+  await send('CREATE TABLE a (x int)', `COMMENT ON TABLE a IS '${comment}'`, 'DROP TABLE t')
+  expect(await port("SELECT obj_description('a'::regclass)")).toBe(comment)
+})
+
+it('tells a key from other columns by a name outside of ASCII', async () => {
+  await define(`CREATE TABLE p ("ключ (№)" int PRIMARY KEY, n serial);
+    CREATE TABLE c (p int REFERENCES p ON UPDATE CASCADE, v text);
+    INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1)`)
+  await inTransaction(library, ['ALTER TABLE c RENAME v TO w', 'UPDATE p SET n = 5'])
+  const swap = ['ALTER TABLE c RENAME w TO v', 'UPDATE p SET "ключ (№)" = 3 - "ключ (№)"']
+  await expect(inTransaction(library, swap)).rejects.toThrow('ON UPDATE action')
 })
 
 it('reaches a follower, and survives a kill', async () => {

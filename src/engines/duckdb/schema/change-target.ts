@@ -1,4 +1,4 @@
-/** Reads which object a statement of DuckDB drops, replaces or alters. */
+/** Reads which object a statement of DuckDB drops, replaces, alters or comments on. */
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 import { stringValue } from '../../../sql/quoting.ts'
 import { explainPrefix } from '../statements/statement-policy.ts'
@@ -9,8 +9,10 @@ export interface ChangeTarget {
   /** The parts of the object's name. */
   readonly path: readonly string[]
   readonly isAlter: boolean
+  readonly isComment: boolean
   readonly isRename: boolean
-  /** Whether the object or one of its columns is dropped, replaced or renamed. */
+  readonly isReplace: boolean
+  /** Whether the object or one of its columns is dropped, replaced, renamed or hidden. */
   readonly removesName: boolean
   readonly isCascade: boolean
 }
@@ -30,20 +32,25 @@ export function readChangeTarget(sql: string): ChangeTarget | null {
     return isNext
   }
   const isAlter = take('ALTER')
-  if (!isAlter && !take('DROP') && !take('CREATE', 'OR', 'REPLACE')) return null
+  const isReplace = !isAlter && take('CREATE', 'OR', 'REPLACE')
+  const isComment = !isAlter && !isReplace && take('COMMENT', 'ON')
+  if (!isAlter && !isReplace && !isComment && !take('DROP')) return null
   const kind = keywordAt(at++)
+  if (isComment && kind !== 'TABLE') return null
   // Only tables and sequences have a part in records, but CASCADE may reach them from any object.
-  const isCascade = keywordAt(tokens.length - 1) === 'CASCADE'
+  const isCascade = !isReplace && keywordAt(tokens.length - 1) === 'CASCADE'
   if (!isCascade && kind !== 'TABLE' && kind !== 'SEQUENCE' && kind !== 'INDEX') return null
   take('IF', 'EXISTS')
   take('ONLY')
   const path = [nameOf(sql, tokens[at++])]
   for (; tokens[at]?.kind === 'mark' && tokens[at]?.text === '.'; at += 2)
     path.push(nameOf(sql, tokens[at + 1]))
-  if (isAlter && take('ADD')) return null
+  const adds = isAlter && take('ADD')
+  // A column named rowid hides DuckDB's own, which the triggers of keys use.
+  if (adds && !/rowid/i.test(sql)) return null
   const isRename = isAlter && take('RENAME')
-  const removesName = !isAlter || isRename || take('DROP')
-  return { kind, path, isAlter, isRename, removesName, isCascade }
+  const removesName = isAlter ? adds || isRename || take('DROP') : !isComment
+  return { kind, path, isAlter, isComment, isRename, isReplace, removesName, isCascade }
 }
 
 /** DuckDB also takes a string for a name. */

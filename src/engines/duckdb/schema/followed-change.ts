@@ -5,9 +5,9 @@
  */
 import { MeshError } from '../../../base/errors.ts'
 import {
-  commentOn,
   type Constraint,
   hasPostgresRules,
+  isSameTable,
   qualified,
   type Table,
   type TableName,
@@ -16,6 +16,7 @@ import type { ChangeTarget } from './change-target.ts'
 import { type KeyTriggers, withKeys } from './key-triggers.ts'
 import { dropOrphans, type OwnedSequence, ownedSequences, usesSequence } from './owned-sequences.ts'
 import {
+  dropKeysOnIndex,
   dropKeysTo,
   followColumns,
   keepKeyNames,
@@ -42,9 +43,16 @@ interface Before {
   /** The table whose triggers have been dropped. */
   readonly lifted: StoredTable | undefined
   readonly altered: AlteredTable | undefined
+  /** The tables that lose a key with the index that the statement drops. */
+  readonly unkeyed: readonly TableName[]
 }
 
-export class FollowedChange {
+export interface FollowUp {
+  /** Call it after the statement has succeeded. */
+  finish(): Promise<void>
+}
+
+export class FollowedChange implements FollowUp {
   readonly #stored: StoredSchema
   readonly #triggers: KeyTriggers
   readonly #target: ChangeTarget
@@ -62,7 +70,10 @@ export class FollowedChange {
     this.#before = before
   }
 
-  /** Call it before the statement. Returns null if it cannot concern a record. */
+  /**
+   * Call it before the statement. Returns null if it cannot concern a record.
+   * @throws MeshError ERR_SQL if the statement would undo an enforced key without saying so
+   */
   static async begin(
     stored: StoredSchema,
     triggers: KeyTriggers,
@@ -76,7 +87,13 @@ export class FollowedChange {
     if (isPlain && !target.isCascade) return null
     const records = new Map(tables.map((table) => [table, JSON.stringify(table.record)]))
     const enforcedKeys = await triggers.enforcedKeys(stored, tables)
+    if (target.isReplace && table !== undefined) checkReplaceable(table, enforcedKeys)
     const keyedTables = withKeys(tables, enforcedKeys)
+    const dropsIndex = target.kind === 'INDEX' && !target.isAlter
+    const lostKeys = dropsIndex ? await dropKeysOnIndex(stored, tables, target.path) : []
+    const needed = lostKeys.find(({ constraint }) => enforcedKeys.has(constraint))
+    if (needed !== undefined && !target.isCascade) throw stillNeeded(target, needed)
+    const unkeyed = lostKeys.map((key) => key.table)
     const lifted = target.removesName ? table : undefined
     if (lifted !== undefined) await triggers.lift(stored, keyedTables, lifted)
     const altered =
@@ -90,7 +107,7 @@ export class FollowedChange {
       keepKeyNames(table.record, await stored.uniqueKeys(table))
     const sequences = ownedSequences(tables)
     const before = { tables, records, sequences, enforcedKeys, keyedTables, lifted, altered }
-    return new FollowedChange(stored, triggers, target, before)
+    return new FollowedChange(stored, triggers, target, { ...before, unkeyed })
   }
 
   /**
@@ -98,7 +115,7 @@ export class FollowedChange {
    * @throws MeshError ERR_SQL if an enforced key refers to a table that was dropped without CASCADE
    */
   async finish(): Promise<void> {
-    const { tables, sequences, enforcedKeys, keyedTables, lifted } = this.#before
+    const { tables, sequences, enforcedKeys, keyedTables, lifted, unkeyed } = this.#before
     const successors = await this.#findSuccessors()
     const remaining = [...successors.values()]
     const dropped = tables.filter((table) => !successors.has(table))
@@ -110,7 +127,9 @@ export class FollowedChange {
     await this.#writeRecords(successors)
     const touched = [lifted, lifted && successors.get(lifted), ...dropped].filter((each) => !!each)
     const keyed = withKeys(remaining, enforcedKeys)
-    await this.#triggers.restore(this.#stored, keyedTables, keyed, touched)
+    await this.#triggers.restore(this.#stored, keyedTables, keyed, [...touched, ...unkeyed])
+    // The new table may hold the old rows, so its sequences must not start again.
+    if (this.#target.isReplace) return
     const stillOwned = new Set(ownedSequences(remaining).map(qualified))
     const orphans = sequences.filter(
       (sequence) => !stillOwned.has(qualified(sequence)) && !this.#isTarget('SEQUENCE', sequence),
@@ -170,18 +189,44 @@ export class FollowedChange {
   async #writeRecords(successors: ReadonlyMap<StoredTable, StoredTable>): Promise<void> {
     for (const [old, table] of successors) {
       if (JSON.stringify(table.record) === this.#before.records.get(old)) continue
-      const comment = JSON.stringify({ postgres: table.record })
-      await this.#stored.change(commentOn(`TABLE ${qualified(table)}`, comment))
+      await this.#stored.writeRecord(table, table.record)
     }
   }
+}
+
+/** A key of a table to itself goes with the table, as its primary key does. */
+function checkReplaceable(table: StoredTable, enforcedKeys: ReadonlySet<Constraint>): void {
+  const key = table.record?.constraints.find(
+    (each) => enforcedKeys.has(each) && !isSameTable(each.reference?.table ?? table, table),
+  )
+  if (key === undefined) return
+  throw dependencyError(
+    `Cannot replace table "${table.name}", because it would lose its foreign key "${key.name}".`,
+    'To keep the key, delete the rows and insert the new ones (rdb db:import --append). ' +
+      'To give it up, use DROP TABLE first.',
+  )
 }
 
 function stillReferenced({ table, constraint }: LostKey): MeshError {
   const key = `the foreign key "${constraint.name}" of table "${table.name}"`
   const parent = constraint.reference?.table.name
-  const message = `Dependency Error: Cannot drop table "${parent}", because ${key} refers to it.`
-  return new MeshError('ERR_SQL', message, {
+  return dependencyError(
+    `Cannot drop table "${parent}", because ${key} refers to it.`,
+    'Use DROP TABLE … CASCADE, which drops the foreign key too.',
+  )
+}
+
+function stillNeeded({ path }: ChangeTarget, { table, constraint }: LostKey): MeshError {
+  const key = `the foreign key "${constraint.name}" of table "${table.name}"`
+  return dependencyError(
+    `Cannot drop index "${path.at(-1)}", because ${key} needs it.`,
+    'Use DROP INDEX … CASCADE, which drops the foreign key too.',
+  )
+}
+
+function dependencyError(message: string, nextStep: string): MeshError {
+  return new MeshError('ERR_SQL', `Dependency Error: ${message}`, {
     details: { kind: 'Dependency' },
-    nextStep: 'Use DROP TABLE … CASCADE, which drops the foreign key too.',
+    nextStep,
   })
 }

@@ -4,6 +4,7 @@ import { nameValue, sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { constraintName } from '../../../sql/schema/constraint-name.ts'
 import {
   type ColumnNotes,
+  commentOn,
   type Constraint,
   type Index,
   isSameName,
@@ -35,8 +36,17 @@ export interface StoredColumn {
   readonly default: string
 }
 
+export interface UniqueIndex extends TableName {
+  readonly table: string
+  /** The names of its columns, or its expressions. */
+  readonly columns: readonly string[]
+}
+
 /** The queries call functions by their full names, because a macro may hide a short one. */
 export const IN_DATABASE = 'database_name = system.main.current_database()'
+/** Leaves out nested schemas: DuckDB lists `bak.s.t` as `s.t`. Their objects have no records. */
+export const IN_TOP_SCHEMA = `schema_oid IN (SELECT oid FROM system.main.duckdb_schemas()
+  WHERE ${IN_DATABASE} AND parent_schema_oid IS NULL) AND ${IN_DATABASE}`
 
 export class StoredSchema {
   readonly database: string
@@ -52,7 +62,7 @@ export class StoredSchema {
 
   async tables(): Promise<StoredTable[]> {
     const rows = await this.query(`SELECT schema_name, table_name, table_oid, sql, has_primary_key,
-      comment FROM system.main.duckdb_tables() WHERE ${IN_DATABASE}`)
+      comment FROM system.main.duckdb_tables() WHERE ${IN_TOP_SCHEMA}`)
     return rows.map(([schema = '', name = '', id = '', sql = '', hasKey, comment = null]) => ({
       schema,
       name,
@@ -61,6 +71,19 @@ export class StoredSchema {
       hasPrimaryKey: hasKey === 'true',
       record: parseTableRecord<EditedRecord>(comment),
     }))
+  }
+
+  async comment({ id }: StoredTable): Promise<string | null> {
+    const [text = '[null]'] = (
+      await this.query(`SELECT system.main.to_json([comment]) FROM system.main.duckdb_tables()
+        WHERE ${IN_DATABASE} AND table_oid = ${id}`)
+    ).flat()
+    const [comment] = JSON.parse(text) as [string | null]
+    return comment
+  }
+
+  async writeRecord(table: TableName, record: TableRecord | null): Promise<void> {
+    await this.change(commentOn(`TABLE ${qualified(table)}`, JSON.stringify({ postgres: record })))
   }
 
   async columns(table: TableName): Promise<StoredColumn[]> {
@@ -73,7 +96,7 @@ export class StoredSchema {
   async uniqueKeys({ schema, name }: TableName): Promise<Constraint[]> {
     const rows = await this.query(`SELECT system.main.to_json(c)
       FROM system.main.duckdb_constraints() c
-      WHERE ${IN_DATABASE} AND schema_name = ${sqlString(schema)}
+      WHERE ${IN_TOP_SCHEMA} AND schema_name = ${sqlString(schema)}
       AND table_name = ${sqlString(name)} AND constraint_type IN ('PRIMARY KEY', 'UNIQUE')`)
     return rows.map(([text = '']) => {
       const key = JSON.parse(text) as { constraint_type: string; constraint_column_names: string[] }
@@ -82,9 +105,21 @@ export class StoredSchema {
     })
   }
 
-  /** Whether the parts of a name in a statement stand for the object. */
+  async uniqueIndexes(): Promise<UniqueIndex[]> {
+    const rows = await this.query(`SELECT schema_name, index_name, table_name,
+      system.main.to_json(coalesce(TRY_CAST(expressions AS VARCHAR[]), []))
+      FROM system.main.duckdb_indexes() WHERE ${IN_TOP_SCHEMA} AND is_unique`)
+    return rows.map(([schema = '', name = '', table = '', list = '']) => {
+      const keys = JSON.parse(list) as Array<string | null>
+      const columns = keys.map((key) => (key?.startsWith('"') ? nameValue(key) : String(key)))
+      return { schema, name, table, columns }
+    })
+  }
+
+  /** Whether the parts of a name in a statement stand for this object of a top-level schema. */
   isNamed({ schema, name }: TableName, path: readonly string[]): boolean {
-    const [last = '', qualifier = 'main'] = path.toReversed()
+    const [last = '', qualifier = 'main', database = this.database] = path.toReversed()
+    if (path.length > 3 || !isSameName(database, this.database)) return false
     const isDatabase =
       path.length === 2 && schema === 'main' && isSameName(qualifier, this.database)
     return isSameName(name, last) && (isSameName(schema, qualifier) || isDatabase)
