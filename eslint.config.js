@@ -14,6 +14,12 @@ const clockAndChance = [
   'crypto',
 ]
 
+/** eslint-plugin-regexp misses this form, whose time doubles with each repetition. */
+const lazyInRepeatedGroup = {
+  selector: String.raw`Literal[regex.pattern=/[.\]][*+]\?[^()]*\)[*+]/]`,
+  message: 'A lazy wildcard in a repeated group backtracks exponentially. Use src/sql/lexer.ts.',
+}
+
 export default tseslint.config(
   {
     ignores: [
@@ -76,13 +82,13 @@ export default tseslint.config(
     },
   },
   {
-    // A node has one thread, so one slow match stops all of its clients. These rules miss some
-    // repeated groups, such as one that skips comments: read SQL with src/sql/lexer.ts.
+    // A node has one thread, so one slow match stops all of its clients.
     files: ['src/**/*.ts'],
     plugins: { regexp },
     rules: {
       'regexp/no-super-linear-backtracking': ['error', { report: 'potential' }],
       'regexp/no-super-linear-move': 'error',
+      'no-restricted-syntax': ['error', lazyInRepeatedGroup],
     },
   },
   {
@@ -109,6 +115,7 @@ export default tseslint.config(
       ],
       'no-restricted-syntax': [
         'error',
+        lazyInRepeatedGroup,
         { selector: 'AwaitExpression', message: 'A machine never awaits.' },
         {
           selector: 'FunctionDeclaration[async=true], ArrowFunctionExpression[async=true]',
