@@ -2,6 +2,7 @@
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import type { StatementText } from '../syntax/statement-text.ts'
 import { type Fields, findAll, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
+import { WorkLimits } from '../typed/work-limits.ts'
 import type { Draft } from './draft.ts'
 import { startOf } from './source.ts'
 import { isSameTable } from '../../../sql/schema/table.ts'
@@ -31,10 +32,12 @@ export function fixViewNames(text: StatementText, statement: Fields, draft: Draf
           startOf(text, relation),
           `${draft.schemaOf('public') === 'main' ? 'public' : 'main'}.`,
         )
+  const limits = new WorkLimits(0)
   for (const select of findAll(query, 'SelectStmt', 'larg', 'rarg')) {
     const sources = listOf(select['fromClause']).flatMap((item) => sourcesOf(item, columnsOf))
+    for (const { columns } of sources) limits.allowForStored(columns?.length ?? 0)
     for (const target of listOf(select['targetList']))
-      expandStar(text, unwrap(unwrap(target)[1]['val'])[1], sources)
+      expandStar(text, unwrap(unwrap(target)[1]['val'])[1], sources, limits)
   }
 }
 
@@ -52,11 +55,17 @@ function sourcesOf(item: unknown, columnsOf: (relation: Fields) => string[] | nu
 }
 
 /** Leaves a `*` with unknown columns as it is. `views.ts` then refuses to add a column. */
-function expandStar(text: StatementText, reference: Fields, sources: readonly Source[]): void {
+function expandStar(
+  text: StatementText,
+  reference: Fields,
+  sources: readonly Source[],
+  limits: WorkLimits,
+): void {
   const names = namesOf(reference['fields'])
   if (unwrap(listOf(reference['fields']).at(-1))[0] !== 'A_Star') return
   const chosen = sources.filter(({ alias }) => names.length === 1 || alias === names.at(-2))
   if (chosen.length === 0 || chosen.some(({ columns }) => columns === null)) return
+  limits.spend(chosen.reduce((sum, { columns }) => sum + (columns?.length ?? 0), 0))
   const list = chosen.flatMap(({ alias, columns }) =>
     (columns ?? []).map((column) => `${sqlIdentifier(alias)}.${sqlIdentifier(column)}`),
   )

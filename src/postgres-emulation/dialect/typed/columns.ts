@@ -44,6 +44,7 @@ export function getColumn<Column extends Pick<Field, 'name'>>(
 
 function findSource(path: readonly string[], from: Scope): Source | undefined {
   for (let scope: Scope | null = from; scope !== null; scope = scope.outer) {
+    from.context.limits.search(scope.sources.length)
     const found = named(scope.sources, path.at(-1) ?? '', ({ alias }) => alias).find(
       ({ schema }) => path.length === 1 || schema === path.at(-2),
     )
@@ -82,6 +83,7 @@ export function starOf(node: unknown, scope: Scope): readonly Field[] | null {
   const path = namesOf(fields).slice(0, -1)
   const columns = (path.length === 0 ? scope : findSource(path, scope))?.columns ?? []
   if (columns.length === 0) throw new NotPostgres('*')
+  scope.context.limits.spend(columns.length)
   return columns.map((column) => withOwnUnits(column, scope))
 }
 
@@ -90,6 +92,7 @@ export function columnOf(fields: Fields, from: Scope): Field {
   const path = namesOf(fields['fields'])
   const name = path.at(-1) ?? ''
   const table = path.length > 1 ? findSource(path.slice(0, -1), from) : undefined
+  from.context.limits.search(table?.columns.length ?? 0)
   const column = path.length > 1 ? findColumn(table?.columns ?? [], name) : unqualified(name, from)
   if (column !== undefined && from.context.isChange === true) checkSpelling(name, column)
   if (column !== undefined) return withOwnUnits(column, from)
@@ -106,6 +109,7 @@ function unqualified(name: string, from: Scope): Field | undefined {
     scope !== null && found?.name !== name;
     scope = scope.outer
   ) {
+    from.context.limits.search(scope.columns.length)
     if (found !== undefined && hasExactly(scope.columns, name)) checkDistinct(name, [found.name])
     found ??= findColumn(scope.columns, name)
   }
@@ -119,6 +123,7 @@ export function hasExactly(columns: readonly Field[], name: string): boolean {
 
 function wholeRow(source: Source, from: Scope): Field {
   const { alias, isOptional, witness } = source
+  from.context.limits.spend(source.columns.length)
   const columns = source.columns.map((column) => withOwnUnits(column, from))
   if (isOptional === true && witness === undefined) from.context.witnessed.add(alias)
   const isUnique = new Set(columns.map(({ name }) => fold(name))).size === columns.length

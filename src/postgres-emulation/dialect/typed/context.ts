@@ -3,6 +3,7 @@ import { unsupported } from '../schema/draft.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
 import type { Parameters } from './parameters.ts'
 import type { Field, SqlType, Value } from './types.ts'
+import type { WorkLimits } from './work-limits.ts'
 
 /** PostgreSQL would not run the statement, so it is taken as DuckDB's own SQL. */
 export class NotPostgres extends Error {
@@ -64,6 +65,7 @@ type Report = (message: string, hint?: string) => void
 
 export interface Context extends Environment {
   readonly parameters: Parameters
+  readonly limits: WorkLimits
   /** Whether the database keeps the expression, in a view or in the definition of a table. */
   readonly isStored: boolean
   /** Whether the statement uses a list of lists, for which `NotPostgres` proves nothing. */

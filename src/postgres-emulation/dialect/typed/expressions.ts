@@ -86,8 +86,9 @@ export function translateExpression(node: unknown, scope: Scope): Value {
   if (kind.startsWith('Json')) throw new NotPostgres(kind)
   if (translate === undefined) throw unsupportedSyntax(kind)
   if (typeof known === 'string') expectOnly(fields, known)
-  const value = translate(fields, scope)
   const { context } = scope
+  context.limits.spend(1)
+  const value = translate(fields, scope)
   if (isNestedList(value.type)) context.hasNestedList = true
   if (
     kind !== 'RowExpr' &&

@@ -7,6 +7,9 @@ import { type Fields, findAll, lastName, listOf } from '../syntax/syntax-tree.ts
 import type { Scope } from './context.ts'
 import { type Field, itemOf } from './types.ts'
 
+/** References are compared so much faster than names. */
+const REFERENCES_IN_COMPARISON = 16
+
 export function holdsIntervals({ type }: Field): boolean {
   return itemOf(type).name === 'interval'
 }
@@ -14,7 +17,10 @@ export function holdsIntervals({ type }: Field): boolean {
 /** Returns a column as the query of `from` must read it. */
 export function withOwnUnits(column: Field, from: Scope): Field {
   if (!holdsIntervals(column) || from.onlyCompares === true) return column
-  const has = ({ columns }: Pick<Scope, 'columns'>): boolean => columns.includes(column)
+  const has = ({ columns }: Pick<Scope, 'columns'>): boolean => {
+    from.context.limits.search(columns.length / REFERENCES_IN_COMPARISON)
+    return columns.includes(column)
+  }
   let scope: Scope | null = from
   while (scope !== null && !has(scope) && !scope.sources.some(has)) scope = scope.outer
   if (scope === null || scope === from) return column

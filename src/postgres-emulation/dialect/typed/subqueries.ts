@@ -76,6 +76,8 @@ export function subqueryOf(fields: Fields, scope: Scope): Value {
       return { sql: `ARRAY(${sqlOf(query)})`, type: arrayOf(type) }
     case 'EXPR_SUBLINK': {
       if (query.columns.length === 1) return scalarOf(query)
+      // Each field repeats the whole query.
+      scope.context.limits.search(query.columns.length * sqlOf(query).length)
       const items = fieldsOf(query)
       return { sql: `(${sqlOf(query)})`, type: { name: 'record', declared: 'row' }, items }
     }

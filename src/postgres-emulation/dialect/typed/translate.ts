@@ -5,6 +5,7 @@
  */
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
+import { fold } from '../../../sql/names.ts'
 import type { DeclaredType } from '../../../sql/schema/table.ts'
 import { type Fields, findAll, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { assign, output } from './casts.ts'
@@ -35,6 +36,7 @@ import { checkSequenceCalls, sequenceCallsIn } from './statements/sequence-calls
 import { QUOTIENT_AS_FLOAT, quotientsOf, viewQuery, withFloats } from './stored-quotients.ts'
 import { sqlOf, withColumns } from './subqueries.ts'
 import { arrayOf, isArray, isOffered, itemOf, UNBOUNDED } from './types.ts'
+import { WorkLimits } from './work-limits.ts'
 
 export interface Translation {
   /** Null if DuckDB gets the statement as its own. */
@@ -100,6 +102,7 @@ export function beginTranslation(
   const context: Context = {
     ...environment,
     parameters: new Parameters(client),
+    limits: new WorkLimits(environment.characters ?? 0),
     isStored,
     hasNestedList: false,
     grouped: new Set(),
@@ -235,8 +238,8 @@ function viewSql(fields: Fields, scope: Scope): string {
 
 function storedQuery(fields: Fields, scope: Scope): Query {
   const query = translateQuery(fields['query'], scope)
-  const names = query.columns.map(({ name }) => name)
-  for (const name of names) checkDistinct(name, names)
+  const lastSpellings = new Map(query.columns.map(({ name }) => [fold(name), name]))
+  for (const { name } of query.columns) checkDistinct(name, [lastSpellings.get(fold(name)) ?? name])
   return query
 }
 

@@ -208,6 +208,7 @@ function oneOfSeveral({ source, colno, ncolumns }: Fields, column: Field, scope:
   )
   if (query.columns.length !== ncolumns) throw new NotPostgres('other values than columns')
   if (isVolatile(sqlOf(query))) context.differs('DuckDB runs the query of SET once for each column')
+  context.limits.spend(query.columns.length)
   return (fieldsOf(query)[at] as Field).sql
 }
 

@@ -25,12 +25,15 @@ import { schemaName } from '../type-names.ts'
 import { BOOL, castAs, type Field, INT8, spellingOf, TEXT, type Value } from '../types.ts'
 import { fold } from '../../../../sql/names.ts'
 
+const PASSED_IN_STEP = 8
+
 export interface From extends Pick<Scope, 'sources' | 'columns'> {
   readonly sql: string
 }
 
 /** Returns the scope of the same query with further items of FROM. */
 export function withFrom(scope: Scope, { sources, columns }: Omit<From, 'sql'>): Scope {
+  scope.context.limits.search(scope.columns.length + columns.length)
   return {
     ...scope,
     sources: [...scope.sources, ...sources],
@@ -53,6 +56,8 @@ export function fromOf(items: unknown, start: Scope): readonly [string, Scope] {
 export function itemOf(node: unknown, scope: Scope): From {
   const item = plainItemOf(node, scope)
   const [kind, fields] = unwrap(node)
+  // A join without an alias only passes on the columns of its sides.
+  scope.context.limits.spend(item.columns.length / (item.sources.length > 1 ? PASSED_IN_STEP : 1))
   if (!needsUnits(item, scope)) return item
   // A lock must see its table, and a view must not come to depend on all columns.
   if (kind === 'RangeVar' && (scope.context.isStored || scope.select?.['lockingClause']))
@@ -112,9 +117,11 @@ export function tableOf(fields: Fields, scope: Scope): From {
   expectOnly(fields, 'catalogname schemaname relname inh relpersistence alias')
   const [own, name] = [String(fields['relname']), relationName(fields, scope.context)]
   const query = 'schemaname' in fields ? undefined : scope.queries.get(own)
+  if (query === undefined) scope.context.limits.search(scope.queries.size)
   if (query === undefined && !('schemaname' in fields))
     checkDistinct(own, [...scope.queries.keys()])
   const columns = query ?? scope.context.relation(name).columns
+  if (query === undefined) scope.context.limits.allowForStored(columns.length)
   const alias = fields['alias'] as Fields | undefined
   if (query !== undefined || alias?.['colnames'] !== undefined)
     return aliased(name, columns, fields, own)
@@ -207,13 +214,12 @@ function sideOf(node: unknown, scope: Scope): From {
   return { ...item, sources: [{ ...source, witness: source.units }] }
 }
 
-/** Whether a condition demands `alias.column = …`. */
-function isEquated(condition: unknown, alias: string, column: string): boolean {
+/** Returns each `alias.column` that a condition demands to equal something, with NUL as its dot. */
+function equatedNames(condition: unknown): string[] {
   const { boolop, args, kind, name, lexpr, rexpr } = unwrap(condition)[1]
-  if (boolop === 'AND_EXPR') return listOf(args).some((each) => isEquated(each, alias, column))
-  const isColumn = (node: unknown): boolean =>
-    namesOf(unwrap(node)[1]['fields']).join('\0') === `${alias}\0${column}`
-  return kind === 'AEXPR_OP' && lastName(name) === '=' && [lexpr, rexpr].some(isColumn)
+  if (boolop === 'AND_EXPR') return listOf(args).flatMap(equatedNames)
+  if (kind !== 'AEXPR_OP' || lastName(name) !== '=') return []
+  return [lexpr, rexpr].map((node) => namesOf(unwrap(node)[1]['fields']).join('\0'))
 }
 
 function joinOf(fields: Fields, scope: Scope): From {
@@ -224,18 +230,17 @@ function joinOf(fields: Fields, scope: Scope): From {
   if (/^(?:semi|anti|asof|positional)$/.test(left.sources.at(-1)?.alias ?? ''))
     throw new NotPostgres(kind)
   const right = sideOf(fields['rarg'], withFrom(scope, left))
-  const names =
-    fields['isNatural'] === true
-      ? left.columns.map(({ name }) => name).filter((name) => findColumn(right.columns, name))
-      : namesOf(fields['usingClause'])
+  const isNatural = fields['isNatural'] === true
+  const sought = isNatural ? left.columns.map(({ name }) => name) : namesOf(fields['usingClause'])
+  scope.context.limits.search(sought.length * (left.columns.length + right.columns.length))
+  const names = isNatural ? sought.filter((name) => findColumn(right.columns, name)) : sought
   const pairs = names.map(
     (name) => [left, right].map(({ columns }) => getColumn(columns, name)) as [Field, Field],
   )
+  const [paired, compared] = [new Set(pairs.flat()), new Set(equatedNames(fields['quals']))]
   // A column that must be equal to something is not NULL in any row that the join finds.
   const equated = (source: Source): Field | undefined =>
-    source.columns.find(
-      (each) => pairs.flat().includes(each) || isEquated(fields['quals'], source.alias, each.name),
-    )
+    source.columns.find((each) => paired.has(each) || compared.has(`${source.alias}\0${each.name}`))
   const optional = ({ sources }: From, side: string): Source[] =>
     sources.map((each) => {
       if (kind !== side && kind !== 'FULL') return each
@@ -245,7 +250,7 @@ function joinOf(fields: Fields, scope: Scope): From {
   const sources = [...optional(left, 'RIGHT'), ...optional(right, 'LEFT')]
   const columns = [
     ...pairs.map((pair) => merged(kind, pair, scope.context)),
-    ...[...left.columns, ...right.columns].filter((column) => !pairs.flat().includes(column)),
+    ...[...left.columns, ...right.columns].filter((column) => !paired.has(column)),
   ]
   const on =
     'quals' in fields

@@ -10,6 +10,11 @@ import { renamed } from './from.ts'
 import { selectOf, setOperationOf } from './select.ts'
 import { checkUnseen, isNamed, namedTables } from './unseen-changes.ts'
 
+/** So many queries of WITH are copied into a new scope in one step of `WorkLimits`. */
+const COPIES_IN_STEP = 8
+/** A query, or the search of a recursive one for a table, costs so many steps. */
+const QUERY_STEPS = 10
+
 const MATERIALIZED: Readonly<Record<string, string>> = {
   CTEMaterializeAlways: 'MATERIALIZED ',
   CTEMaterializeNever: 'NOT MATERIALIZED ',
@@ -19,11 +24,14 @@ export function translateQuery(node: unknown, outer: Scope): Query {
   const [kind, fields] = unwrap(node)
   const clause = (fields['withClause'] ?? {}) as Fields
   const definitions = listOf(clause['ctes']).map((each) => unwrap(each)[1])
+  outer.context.limits.spend(QUERY_STEPS)
   let scope = outer
   const written = definitions.map((definition, at) => {
     expectOnly(definition, 'ctename aliascolnames ctematerialized ctequery')
     const read = clause['recursive'] === true ? namedTables(definition) : []
+    outer.context.limits.spend(QUERY_STEPS * read.length)
     const uses = ({ ctename }: Fields): boolean => read.some((each) => isNamed(each, ctename))
+    outer.context.limits.search(definitions.length * (1 + read.length))
     if (definitions.slice(at + 1).some(uses)) throw unsupportedSyntax('a later query of WITH')
     const query = uses(definition)
       ? recursionOf(definition, scope)
@@ -45,6 +53,7 @@ function queryOf(node: unknown, scope: Scope): Query {
 }
 
 function withQuery(scope: Scope, { ctename, aliascolnames }: Fields, { columns }: Query): Scope {
+  scope.context.limits.spend(1 + scope.queries.size / COPIES_IN_STEP)
   const queries = new Map(scope.queries).set(String(ctename), renamed(columns, aliascolnames))
   return { ...scope, queries }
 }

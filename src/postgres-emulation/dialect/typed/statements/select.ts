@@ -35,10 +35,13 @@ export function selectOf(fields: Fields, outer: Scope): Query {
 
 /** Translates the list of SELECT or RETURNING. */
 export function targetsOf(list: unknown, scope: Scope): Field[] {
+  let expanded = 0
   return listOf(list).flatMap((target) => {
     const { name, val: node } = unwrap(target)[1]
     const [kind, fields] = unwrap(node)
     const star = starOf(node, scope)
+    expanded += star?.length ?? 0
+    scope.context.limits.checkWidth(expanded)
     if (star !== null) return star
     if (kind === 'ColumnRef' && name === undefined) return columnOf(fields, scope)
     return { ...valueOf(node, scope), name: typeof name === 'string' ? name : columnName(node) }
@@ -120,6 +123,7 @@ class Keys {
   }
 
   sortSql(node: unknown, use: KeyUse = 'sorts'): string {
+    this.#countSearch()
     const result = resultOf(node, this.#columns)
     const name = bareName(node)
     const isInput =
@@ -132,7 +136,8 @@ class Keys {
     if (keys.length > 0)
       return `DISTINCT ON (${keys.map((key) => this.sortSql(key, 'groups')).join(', ')}) `
     if (clause === undefined) return ''
-    for (const column of this.#columns) this.#positionSql(column, 'groups')
+    for (const column of this.#columns) expectSortable(column, this.#scope.context, 'groups')
+    this.usesResults = true
     return 'DISTINCT '
   }
 
@@ -152,6 +157,7 @@ class Keys {
       const written = { EMPTY: '', SETS: 'GROUPING SETS' }[keyword] ?? keyword
       return `${written} (${this.groupsSql(fields['content'])})`
     }
+    this.#countSearch()
     const name = bareName(node)
     const [input] = named(this.#scope.columns, name, (each) => each.name)
     const isInput = input !== undefined && (input.name === name || !hasExactly(this.#columns, name))
@@ -167,6 +173,10 @@ class Keys {
     const isShared = isVolatile(sql) || /\b(?:error|unnest)\(|lambda/.test(sql)
     const result = isShared ? this.#columns.find((each) => each.sql === sql) : undefined
     return result === undefined ? sql : this.#positionSql(result, use)
+  }
+
+  #countSearch(): void {
+    this.#scope.context.limits.search(this.#columns.length + this.#scope.columns.length)
   }
 
   #positionSql(result: Field, use: KeyUse): string {
@@ -253,6 +263,7 @@ export function setOperationOf(fields: Fields, left: Query, right: Query, outer:
   expectOnly(fields, `${SHARED} all larg rarg`)
   const { context } = outer
   if (left.columns.length !== right.columns.length) throw new NotPostgres('uneven queries')
+  context.limits.spend(left.columns.length)
   const columns = left.columns.map((column, at) => {
     const [{ type }] = unify([column, right.columns[at] as Field], context) as [Value]
     return { name: column.name, sql: nameSql(column.name), type }
