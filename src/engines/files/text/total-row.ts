@@ -1,13 +1,15 @@
 import type { TextRecord } from './text-records.ts'
 
-const WORD =
-  '(?:grand |sub)?(?:totals?|sum|summe|gesamt|gesamtsumme|totale|totaal|somme|suma|итого)(?!\\p{L})'
+const STEMS = 'totals?|sum|summe|gesamt|gesamtsumme|totale|totaal|somme|suma|итого'
+const WORD = String.raw`(?:grand |sub)?(?:${STEMS})(?!\p{L})`
+/** Passes over most cells several times as fast as `ANYWHERE`. */
+const STEM = new RegExp(STEMS, 'i')
 const TOTAL = new RegExp(String.raw`^\W*${WORD}`, 'iu')
 const ANYWHERE = new RegExp(String.raw`(?<!\p{L})${WORD}`, 'iu')
 
 /** Whether a cell has a word for a sum anywhere. Names of products and firms have those, too. */
 export function hasTotalWord(cell: string): boolean {
-  return ANYWHERE.test(cell)
+  return STEM.test(cell) && ANYWHERE.test(cell)
 }
 
 /** Whether a row begins with a word for the sum of the rows above. */

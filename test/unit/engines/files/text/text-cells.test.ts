@@ -17,6 +17,8 @@ function read(text: string, settings: TableSettings = {}): { table: string[]; do
   }
 }
 
+const REGIONS = 'name,n\na,1231\nb,2342\nTotal North,3573\nc,3453\nd,4564\nTotal South,8017'
+
 describe('a last row', () => {
   it('of bare delimiters is left out without a doubt, unless footer is 0', () => {
     const text = 'a,b,c\nx,1,2\ny,3,4\n,,\n'
@@ -32,6 +34,14 @@ describe('a last row', () => {
     'a,v\n東,120\n西,NA\n南,45\n北,72\n合計,237',
     'a,v\nA,1\nB,5\nC,2\n,8',
     'a,v\nA,333.33\nB,333.33\nC,333.33\nD,12.12\nRazem,1012.12',
+    `${REGIONS}\nTotal All Provinces,11590`,
+    `${REGIONS}\nCountry,11590`,
+    'name,n\na,1232\nb,2342\nNorth,3574\nc,3453\nd,4564\nSouth,8017\nCountry,11591',
+    REGIONS,
+    'a,v\nA,1\nB,4\nNorth Total,5\nC,3\nD,4\nSouth Total,7\nAll Total,12',
+    'a,v\nA,1\nB,4\nNorth Total,5\nC,3\nSouth Total,3',
+    'a,v\nTotal North,357\nA,123\nB,234\nTotal South,801\nC,345\nD,400\nTotal of all,1158',
+    'a,v\nA,123\nB,234\nTotal North,357\nC,345\nTotal of all,702',
   ])('is doubted if it adds up the others: %j', (text) => {
     expect(read(`${text}\n`).doubts).toEqual([`total-row ${text.split('\n').length}`])
     expect(read(`${text}\n`, { footer: 0 }).doubts).toEqual([])
@@ -44,6 +54,10 @@ describe('a last row', () => {
     'a,v\nA,100\nB,200\nC,300\nD,600',
     'a,v\nA,0\nB,0\nC,1234.56\nD,1234.56',
     'a,v\nA,5\nB,-2\nC,-3\nColgate Total,0',
+    `${REGIONS}\nMotor Oil Total,1999`,
+    'a,v\nColgate Total,5\nBulb,9\nTotal Recall,3\nMotor Oil Total,8',
+    'a,v\nA,12345\nB,12345\nC,12345\nD,12345\nMotor Oil Total,12345',
+    'a,v\nA,12345\nB,24690\nC,37035\nD,49380\nE,61725',
   ])('is not doubted for a word or for chance: %j', (text) => {
     expect(read(`${text}\n`).doubts).toEqual([])
   })
