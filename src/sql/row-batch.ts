@@ -55,6 +55,11 @@ export class RowBatch {
     return this.#rows.length >= ROWS_MAX || this.#characters >= CHARACTERS_MAX
   }
 
+  /** Whether the batch should be sent before so long a row, which then has a request to itself. */
+  endsBefore(row: string): boolean {
+    return this.#rows.length > 0 && row.length >= CHARACTERS_MAX
+  }
+
   /** @param row a JSON array with DuckDB's text of each value, or null */
   add(row: string): void {
     this.#rows.push(row)

@@ -3,6 +3,8 @@
  * to the primary as ordinary statements of one transaction. So the primary never opens a path for a
  * client, and keeps all rows or none.
  */
+import { MeshError } from '../../base/errors.ts'
+import { REQUEST_FRAME_BYTES_MAX } from '../../base/streams/framing.ts'
 import type { Client } from '../../client/types.ts'
 import type { TableColumn, TableSettings } from '../../engines/file-tables.ts'
 import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
@@ -72,17 +74,38 @@ async function load(
   source: RowSource,
   into: TargetTable,
   columns: readonly LoadedColumn[],
-  { onLoaded }: ImportOptions,
+  { files, onLoaded }: ImportOptions,
 ): Promise<number> {
   const batches = source.batches(columns)
   const values = source.valuesSql(columns)
   let rows = 0
   for (let next = await batches.next(); next.done !== true;) {
     const { rowCount, parameter } = next.value
-    const [read] = await Promise.all([batches.next(), into.insert(columns, values, parameter)])
+    const stored = into.insert(columns, values, parameter).catch((error: unknown) => {
+      const isTooLarge = error instanceof MeshError && error.code === 'ERR_QUERY_TOO_LARGE'
+      // A long row is alone in its batch.
+      throw isTooLarge && rowCount === 1 ? longRowError(files, rows + 1, parameter, error) : error
+    })
+    const [read] = await Promise.all([batches.next(), stored])
     next = read
     rows += rowCount
     onLoaded(rowCount)
   }
   return rows
+}
+
+function longRowError({ table }: SourceFiles, row: number, sent: string, cause: Error): MeshError {
+  const [first, ...others] = table.files
+  const place = others.length === 0 ? first?.name : `the ${table.files.length} files together`
+  const bytes = Buffer.byteLength(sent)
+  return new MeshError(
+    'ERR_QUERY_TOO_LARGE',
+    `row ${row} of ${place} takes ${bytes} bytes, but an import can send at most ${REQUEST_FRAME_BYTES_MAX >> 20} MiB for one row`,
+    {
+      nextStep:
+        'Shorten its longest cell, or divide it among several rows. To query the file as it is, serve it with --db.',
+      details: { row, bytes, bytesMax: REQUEST_FRAME_BYTES_MAX },
+      cause,
+    },
+  )
 }

@@ -53,7 +53,9 @@ async function* rowBatches(
       rows++
       const misfit = read.value(index, 1)
       if (typeof misfit === 'string') throw misfitError(misfit, rows, columns)
-      batch.add(read.value(index, 0) as string)
+      const row = read.value(index, 0) as string
+      if (batch.endsBefore(row)) yield { rowCount: batch.rowCount, parameter: batch.take() }
+      batch.add(row)
       if (batch.isFull) yield { rowCount: batch.rowCount, parameter: batch.take() }
     }
   if (batch.rowCount > 0) yield { rowCount: batch.rowCount, parameter: batch.take() }

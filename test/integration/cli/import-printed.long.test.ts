@@ -125,3 +125,24 @@ describe('a file that may be from another program', () => {
     )
   })
 })
+
+describe.each(['a new table', 'a table that exists'])('a long cell for %s', (target) => {
+  async function importCell(characters: number): Promise<unknown> {
+    const path = join(node.folder, 'long.csv')
+    await writeFile(path, `id,v\n1,${'y'.repeat(1_500_000)}\n2,${'x'.repeat(characters)}\n3,z\n`)
+    await node.run('DROP TABLE IF EXISTS long_cells')
+    if (target !== 'a new table') await node.run('CREATE TABLE long_cells (id INT, v TEXT)')
+    return (await node.import(path, 'long_cells')).rows
+  }
+
+  it('is refused with its row, the limit and a next step', async () => {
+    await expect(importCell(40_000_000)).rejects.toMatchObject({
+      message: expect.stringMatching(/^row 2 of long\.csv takes 400000\d\d bytes.* 32 MiB/),
+      nextStep: expect.stringContaining('Shorten its longest cell'),
+    })
+  })
+
+  it('is loaded if it fits by itself', async () => {
+    expect(await importCell(33_000_000)).toBe(3)
+  })
+})

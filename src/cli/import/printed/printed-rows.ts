@@ -134,6 +134,7 @@ class PrintedReader {
           if (isCsv && this.columns.length === 1) nulls = await findNullSpelling(path)
           if (isCsv) continue
         }
+        if (this.#batch.endsBefore(record)) yield this.#take()
         beforeLast = last
         last = record
         if (record.includes('\0')) this.#remark('zeroByte', file, null)
