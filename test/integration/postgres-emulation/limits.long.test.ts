@@ -1,5 +1,6 @@
 /** A limit at the port of a DuckDB database hits only what it names. */
 import { setTimeout as delay } from 'node:timers/promises'
+import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { Session } from '../../conformance/dialect/session.ts'
 import { shopUrlAt } from '../../support/processes/followed-shop.ts'
@@ -76,3 +77,16 @@ it('tells the owner of a temporary table what it has lost', async () => {
     'terminating connection because its temporary tables were lost',
   )
 })
+
+it.each(["set_config('app.tenant', 'e', false)", 'pg_backend_pid()', 'txid_current()'])(
+  'warns of %s within COPY',
+  async (call) => {
+    const client = new pg.Client(await shopUrlAt(primary))
+    await client.connect()
+    onTestFinished(() => client.end())
+    const notices: unknown[] = []
+    client.on('notice', ({ message }) => notices.push(message))
+    await client.query(`COPY (SELECT ${call}) TO STDOUT`)
+    expect(notices).toEqual([expect.stringContaining(`${call.split('(')[0]}()`)])
+  },
+)

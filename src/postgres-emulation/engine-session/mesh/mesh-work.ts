@@ -367,7 +367,7 @@ export class MeshWork {
     const sql = await this.#temporary.withSchema(source.sql, (text) => Promise.resolve(text))
     const query = { sql, hinted: work.sql, values: [], typeIds: [] }
     return await this.#withPlan(query, (plan) =>
-      this.#copyPlan(work, plan.kind === 'mesh' ? plan : null),
+      this.#copyPlan(work, plan.kind === 'mesh' ? plan : null, plan.warnings),
     )
   }
 
@@ -375,6 +375,7 @@ export class MeshWork {
   async #copyPlan(
     { cursor, statement, sql: hinted }: WorkOf<'copy-out'>,
     plan: StatementPlan | null,
+    differences?: StatementPlan['warnings'],
   ): Promise<WorkResults['copy-out']> {
     const { inspection, login } = this.#deps
     const isDuckDb = inspection.engineOf(login.database)?.kind === 'duckdb'
@@ -393,10 +394,7 @@ export class MeshWork {
     return {
       columnCount,
       isBinary,
-      warnings: [
-        ...this.#settings.warningsOf(plan?.warnings),
-        ...this.#settings.noticesOf(warnings),
-      ],
+      warnings: [...this.#settings.warningsOf(differences), ...this.#settings.noticesOf(warnings)],
     }
   }
 
