@@ -90,3 +90,11 @@ it.each(["set_config('app.tenant', 'e', false)", 'pg_backend_pid()', 'txid_curre
     expect(notices).toEqual([expect.stringContaining(`${call.split('(')[0]}()`)])
   },
 )
+
+it("refuses a view in DuckDB's own SQL whose stars multiply", async () => {
+  const session = await at(primary)
+  const columns = Array.from({ length: 100 }, (_, at) => `a${at} int`)
+  await session.require(`CREATE TABLE wide (${columns.join()})`)
+  const view = `CREATE VIEW wider AS SELECT list_value(1)${', *'.repeat(210)} FROM wide`
+  expect(await session.ask(view)).toMatchObject({ code: '54011' })
+})

@@ -36,8 +36,13 @@ export function fixViewNames(text: StatementText, statement: Fields, draft: Draf
   for (const select of findAll(query, 'SelectStmt', 'larg', 'rarg')) {
     const sources = listOf(select['fromClause']).flatMap((item) => sourcesOf(item, columnsOf))
     for (const { columns } of sources) limits.allowForStored(columns?.length ?? 0)
-    for (const target of listOf(select['targetList']))
-      expandStar(text, unwrap(unwrap(target)[1]['val'])[1], sources, limits)
+    let width = 0
+    for (const target of listOf(select['targetList'])) {
+      const count = expandStar(text, unwrap(unwrap(target)[1]['val'])[1], sources)
+      width += count
+      limits.checkWidth(width)
+      limits.spend(count)
+    }
   }
 }
 
@@ -54,22 +59,20 @@ function sourcesOf(item: unknown, columnsOf: (relation: Fields) => string[] | nu
   return isMerged ? [...sides, { alias: '', columns: null }] : sides
 }
 
-/** Leaves a `*` with unknown columns as it is. `views.ts` then refuses to add a column. */
-function expandStar(
-  text: StatementText,
-  reference: Fields,
-  sources: readonly Source[],
-  limits: WorkLimits,
-): void {
+/**
+ * Returns the number of columns that it has written. Leaves a `*` with unknown columns as it is.
+ * `views.ts` then refuses to add a column.
+ */
+function expandStar(text: StatementText, reference: Fields, sources: readonly Source[]): number {
   const names = namesOf(reference['fields'])
-  if (unwrap(listOf(reference['fields']).at(-1))[0] !== 'A_Star') return
+  if (unwrap(listOf(reference['fields']).at(-1))[0] !== 'A_Star') return 0
   const chosen = sources.filter(({ alias }) => names.length === 1 || alias === names.at(-2))
-  if (chosen.length === 0 || chosen.some(({ columns }) => columns === null)) return
-  limits.spend(chosen.reduce((sum, { columns }) => sum + (columns?.length ?? 0), 0))
+  if (chosen.length === 0 || chosen.some(({ columns }) => columns === null)) return 0
   const list = chosen.flatMap(({ alias, columns }) =>
     (columns ?? []).map((column) => `${sqlIdentifier(alias)}.${sqlIdentifier(column)}`),
   )
   const start = startOf(text, reference)
   // The `*` of `TABLE orders` is not in the text.
   if (start >= 0) text.replace(start, start + 2 * names.length - 2, list.join(', '))
+  return list.length
 }
