@@ -3,14 +3,13 @@
  * to the primary as ordinary statements of one transaction. So the primary never opens a path for a
  * client, and keeps all rows or none.
  */
-import { MeshError } from '../../base/errors.ts'
-import { REQUEST_FRAME_BYTES_MAX } from '../../base/streams/framing.ts'
 import type { Client } from '../../client/types.ts'
 import type { TableColumn, TableSettings } from '../../engines/file-tables.ts'
 import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
 import { TIMEOUT_MS_MAX } from '../../query-protocol/wire/messages.ts'
 import type { LoadedColumn } from './exact-casts.ts'
 import { importNotices } from './import-notices.ts'
+import { explainRefusal, explainUnread } from './long-rows.ts'
 import { openPrintedRows } from './printed/printed-rows.ts'
 import { openDataFileRows, type RowSource } from './row-source.ts'
 import type { SourceFiles } from './source-files.ts'
@@ -49,7 +48,9 @@ export async function importFiles(client: Client, options: ImportOptions): Promi
   const existing = (await atPrimary((found) => found.inspect())) ?? []
   const source =
     (await openPrintedRows(files, settings, existing, signal)) ??
-    (await openDataFileRows(files, settings, existing, signal))
+    (await openDataFileRows(files, settings, existing, signal).catch(async (error: unknown) => {
+      throw await explainUnread(error, files)
+    }))
   try {
     const warnings = source.doubts
     await onRead({ doubts: warnings, rows: source.rows })
@@ -82,9 +83,8 @@ async function load(
   for (let next = await batches.next(); next.done !== true;) {
     const { rowCount, parameter } = next.value
     const stored = into.insert(columns, values, parameter).catch((error: unknown) => {
-      const isTooLarge = error instanceof MeshError && error.code === 'ERR_QUERY_TOO_LARGE'
       // A long row is alone in its batch.
-      throw isTooLarge && rowCount === 1 ? longRowError(files, rows + 1, parameter, error) : error
+      throw rowCount === 1 ? explainRefusal(error, files, rows + 1, parameter) : error
     })
     const [read] = await Promise.all([batches.next(), stored])
     next = read
@@ -92,20 +92,4 @@ async function load(
     onLoaded(rowCount)
   }
   return rows
-}
-
-function longRowError({ table }: SourceFiles, row: number, sent: string, cause: Error): MeshError {
-  const [first, ...others] = table.files
-  const place = others.length === 0 ? first?.name : `the ${table.files.length} files together`
-  const bytes = Buffer.byteLength(sent)
-  return new MeshError(
-    'ERR_QUERY_TOO_LARGE',
-    `row ${row} of ${place} takes ${bytes} bytes, but an import can send at most ${REQUEST_FRAME_BYTES_MAX >> 20} MiB for one row`,
-    {
-      nextStep:
-        'Shorten its longest cell, or divide it among several rows. To query the file as it is, serve it with --db.',
-      details: { row, bytes, bytesMax: REQUEST_FRAME_BYTES_MAX },
-      cause,
-    },
-  )
 }

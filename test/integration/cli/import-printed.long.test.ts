@@ -142,6 +142,10 @@ describe.each(['a new table', 'a table that exists'])('a long cell for %s', (tar
     })
   })
 
+  it('is refused with its place even if it is too long to read', async () => {
+    await expect(importCell(110_000_000)).rejects.toThrow(/^(?:row 2|line 3) of long.* 32 MiB/)
+  })
+
   it('is loaded if it fits by itself', async () => {
     expect(await importCell(33_000_000)).toBe(3)
   })

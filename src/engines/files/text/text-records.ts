@@ -62,7 +62,8 @@ export function isBlank({ cells }: TextRecord): boolean {
 
 export class LongLineError extends RangeError {
   constructor(line: number) {
-    super(`line ${line} has no end within ${LINE_LENGTH_MAX / 2 ** 20} million characters.`)
+    const millions = Math.floor(LINE_LENGTH_MAX / 1e6)
+    super(`line ${line} has no end within ${millions} million characters.`)
   }
 }
 
