@@ -9,6 +9,7 @@ import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
 import { TIMEOUT_MS_MAX } from '../../query-protocol/wire/messages.ts'
 import type { LoadedColumn } from './exact-casts.ts'
 import { importNotices } from './import-notices.ts'
+import { explainRefusal, explainUnread } from './long-rows.ts'
 import { openPrintedRows } from './printed/printed-rows.ts'
 import { openDataFileRows, type RowSource } from './row-source.ts'
 import type { SourceFiles } from './source-files.ts'
@@ -47,7 +48,9 @@ export async function importFiles(client: Client, options: ImportOptions): Promi
   const existing = (await atPrimary((found) => found.inspect())) ?? []
   const source =
     (await openPrintedRows(files, settings, existing, signal)) ??
-    (await openDataFileRows(files, settings, existing, signal))
+    (await openDataFileRows(files, settings, existing, signal).catch(async (error: unknown) => {
+      throw await explainUnread(error, files)
+    }))
   try {
     const warnings = source.doubts
     await onRead({ doubts: warnings, rows: source.rows })
@@ -72,14 +75,18 @@ async function load(
   source: RowSource,
   into: TargetTable,
   columns: readonly LoadedColumn[],
-  { onLoaded }: ImportOptions,
+  { files, onLoaded }: ImportOptions,
 ): Promise<number> {
   const batches = source.batches(columns)
   const values = source.valuesSql(columns)
   let rows = 0
   for (let next = await batches.next(); next.done !== true;) {
     const { rowCount, parameter } = next.value
-    const [read] = await Promise.all([batches.next(), into.insert(columns, values, parameter)])
+    const stored = into.insert(columns, values, parameter).catch((error: unknown) => {
+      // A long row is alone in its batch.
+      throw rowCount === 1 ? explainRefusal(error, files, rows + 1, parameter) : error
+    })
+    const [read] = await Promise.all([batches.next(), stored])
     next = read
     rows += rowCount
     onLoaded(rowCount)

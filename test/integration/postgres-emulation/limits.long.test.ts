@@ -1,5 +1,6 @@
 /** A limit at the port of a DuckDB database hits only what it names. */
 import { setTimeout as delay } from 'node:timers/promises'
+import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { Session } from '../../conformance/dialect/session.ts'
 import { shopUrlAt } from '../../support/processes/followed-shop.ts'
@@ -75,4 +76,25 @@ it('tells the owner of a temporary table what it has lost', async () => {
   expect(await session.farewell).toBe(
     'terminating connection because its temporary tables were lost',
   )
+})
+
+it.each(["set_config('app.tenant', 'e', false)", 'pg_backend_pid()', 'txid_current()'])(
+  'warns of %s within COPY',
+  async (call) => {
+    const client = new pg.Client(await shopUrlAt(primary))
+    await client.connect()
+    onTestFinished(() => client.end())
+    const notices: unknown[] = []
+    client.on('notice', ({ message }) => notices.push(message))
+    await client.query(`COPY (SELECT ${call}) TO STDOUT`)
+    expect(notices).toEqual([expect.stringContaining(`${call.split('(')[0]}()`)])
+  },
+)
+
+it("refuses a view in DuckDB's own SQL whose stars multiply", async () => {
+  const session = await at(primary)
+  const columns = Array.from({ length: 100 }, (_, at) => `a${at} int`)
+  await session.require(`CREATE TABLE wide (${columns.join()})`)
+  const view = `CREATE VIEW wider AS SELECT list_value(1)${', *'.repeat(210)} FROM wide`
+  expect(await session.ask(view)).toMatchObject({ code: '54011' })
 })
