@@ -396,7 +396,7 @@ describe('operators', () => {
     expect(await one.rdb(['members:force-leave', 'db2'])).toMatchObject({
       code: 2,
       stderr: expect.stringContaining(
-        '(ERR_MEMBER_ALIVE)\nnext: Run rdb leave on its host',
+        '(ERR_MEMBER_ALIVE)\nnext: Run rdb stop on its host',
       ) as string,
     })
     expect(await one.rdb(['members:force-leave', 'db33'])).toMatchObject({

@@ -163,15 +163,15 @@ describe('force-leave', () => {
   })
 
   it.each<[string, Partial<MemberView>, string, string]>([
-    ['alive', {}, 'db3 is alive; only a failed member can be removed', 'Run rdb leave on its host'],
+    ['alive', {}, 'db3 is alive; only a failed member can be removed', 'Run rdb stop on its host'],
     ['suspect', { state: 'suspect' }, 'db3 is suspect;', 'Wait until it is alive or failed'],
     [
       'returning',
       { state: 'failed', probationUntilWallMs: 9 },
       'db3 is responding again;',
-      'Run rdb leave on its host',
+      'Run rdb stop on its host',
     ],
-    ['this node', { local: true }, 'db3 is the local node', 'Run rdb leave'],
+    ['this node', { local: true }, 'db3 is the local node', 'Run rdb stop'],
   ])('is refused for a member that is %s', async (_what, changes, message, nextStep) => {
     const { ask, removed } = setUp([member('db3', changes)])
     await expect(ask({ method: 'force-leave', member: 'db3' })).rejects.toMatchObject({
