@@ -55,7 +55,7 @@ export class Responses {
   readonly #deps: ResponsesDeps
   readonly splitter = new MessageSplitter({ isMemoryReused: true })
   #transaction = IDLE
-  /** The replica's description of the rows that a move has carried (../blocks/unnamed-portal.ts). */
+  /** The replica's description of rows that a move has carried (../blocks/unnamed-portal.ts). */
   carriedColumns: Buffer | null = null
 
   constructor(session: SessionRecords, deps: ResponsesDeps) {
