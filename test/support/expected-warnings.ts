@@ -16,6 +16,8 @@ export const OF_A_KILLED_NODE = [
   /^no (?:seed|remembered member) answered|^The writes of \w+ (?:stay here|did not return)/,
   /is not followed|may have commits that the new primary lacks|ends within a commit/,
   /^Closed connections of PostgreSQL clients|hands the writes of|^seed .* is not reachable/,
+  // The node may be dialling a peer at that moment.
+  /^Refused inbound connections: 1 whose handshake was not finished/,
 ]
 
 /** Call it at the top of a test file. */

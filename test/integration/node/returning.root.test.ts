@@ -223,7 +223,7 @@ describe.skipIf(!canIsolate)('after a power cut', () => {
         (exec 3<> /dev/tcp/$host/7400)
       done
       cut a; start`)
-    expect(output).toMatch(/^ERR_ADDRESS_UNAVAILABLE\nfirst was stopped, .*\nfirst runs in/)
+    expect(output).toMatch(/^ERR_ADDRESS_UNAVAILABLE\nfirst was not running, .*\nfirst runs in/)
   })
 
   it('lists a member that stays away as failed, until it is removed', async () => {
