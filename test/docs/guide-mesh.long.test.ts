@@ -150,7 +150,7 @@ describe(page, () => {
     const sentences = [
       `up to ${swim.indirectProbes} other members`,
       `within ${swim.ackTimeoutFloorMs} to ${swim.ackTimeoutMs} ms`,
-      `Up to ${swim.observers} members`,
+      `up to ${swim.observers} **observers**`,
       `If ${HIGH_SHARE * 100} % of them`,
       `has ${suspicionS} to ${suspicionS * swim.suspicionMaxMultiplier} s to refute`,
       `from ${cpuPercent.default} % CPU or ${memoryPercent.default} % memory`,

@@ -69,15 +69,6 @@ it('refuses a list of values that could not be cancelled, and names a way that w
   expect((await session.require(asText)).rows).toEqual([['1']])
 })
 
-it('tells the owner of a temporary table what it has lost', async () => {
-  const session = await at(other)
-  await session.require('CREATE TEMP TABLE mine (id int)')
-  primary.child.kill('SIGKILL')
-  expect(await session.farewell).toBe(
-    'terminating connection because its temporary tables were lost',
-  )
-})
-
 it.each(["set_config('app.tenant', 'e', false)", 'pg_backend_pid()', 'txid_current()'])(
   'warns of %s within COPY',
   async (call) => {
@@ -97,4 +88,14 @@ it("refuses a view in DuckDB's own SQL whose stars multiply", async () => {
   await session.require(`CREATE TABLE wide (${columns.join()})`)
   const view = `CREATE VIEW wider AS SELECT list_value(1)${', *'.repeat(210)} FROM wide`
   expect(await session.ask(view)).toMatchObject({ code: '54011' })
+})
+
+// It kills the primary, so it comes last.
+it('tells the owner of a temporary table what it has lost', async () => {
+  const session = await at(other)
+  await session.require('CREATE TEMP TABLE mine (id int)')
+  primary.child.kill('SIGKILL')
+  expect(await session.farewell).toBe(
+    'terminating connection because its temporary tables were lost',
+  )
 })
