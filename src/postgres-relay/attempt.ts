@@ -299,7 +299,7 @@ export class Attempt {
     if (block.hasPortalRows) {
       backend.write(translator.askPortalRest(rest))
       await waitAtMost(clock, PORTAL_REST_MS, exchange.untilReady())
-      // A setback has dealt with the block.
+      // The connection was lost meanwhile, and the recovery has moved or failed the block.
       if (backend.link !== link) return
     }
     exchange.delivery.handleMoved(exchange.takeBlock(refusal, kinds, rest), cause)

@@ -64,7 +64,7 @@ export class Backend {
   #isClosed = false
   /** The database of the last connection. It can be dropped while the session has none. */
   #database: DatabaseIdentity | null = null
-  /** The version of the database's pauses at that time. */
+  /** `Pauses.versionOf` when `#database` was recorded. */
   #pause = 0
   /** When and at which node the server of the session failed; null once it has another. */
   #failure: { readonly atMs: number; readonly peerId: string } | null = null
@@ -177,7 +177,7 @@ export class Backend {
     return true
   }
 
-  /** Records the database of a new connection. Whoever pauses it wants its clients to go on. */
+  /** Whether another database has taken the name since the last connection, outside a pause. */
   #isReplaced(next: DatabaseIdentity | null): boolean {
     const { inspection, database, routes } = this.#deps
     if (next === null || routes.isAtWorker) return false

@@ -105,7 +105,7 @@ function overridesAround(root: string): Set<string> {
   const { overrides, resolutions, pnpm } = manifestOf(project)
   // The keys of npm, Yarn and pnpm may have parents and versions around the name.
   const text = JSON.stringify([overrides, resolutions, pnpm?.overrides])
-  // The text is a file of this build.
+  // The text comes from the project's own package.json, and from no client or peer.
   // eslint-disable-next-line regexp/no-super-linear-move
   return new Set(text.match(/(?:@[a-z][\w.-]*\/)?[a-z][\w.-]*(?=(?:@[^"]*)?":)/gi))
 }

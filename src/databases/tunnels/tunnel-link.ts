@@ -160,7 +160,7 @@ export class TunnelLink implements ServerLink {
   reclaim(): boolean {
     if (this.#parkedUntilMs === null || (this.#isUnpooled && !this.isWanted)) return false
     this.#keepUntil(this.#keptUntilMs)
-    // A pin has freed the slot already.
+    // A session that was pinned has no slot left to free, unless its stream is scarce.
     return this.#isDue && (this.#deps.isScarce || !this.wasPinned)
   }
 

@@ -50,7 +50,7 @@ export interface WatchOwner {
   readonly askCatalog?: (text: string, values: readonly unknown[]) => Promise<Rows>
   /** Closes the database's unused connections, because a statement waits for that. */
   readonly vacate?: () => void
-  /** Called while its name stands for another database, or for none. */
+  /** Called while the database's name belongs to another database, or to none. */
   readonly onMissing?: () => void
   /** Each login of this watch brings the shared connection into its database. */
   readonly isHome?: boolean

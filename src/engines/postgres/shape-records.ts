@@ -110,7 +110,7 @@ export class ShapeRecords {
     return this.#records.get(shapeOf(sql))?.unusedTiesLeft === 0
   }
 
-  /** Whether a recent block has used it. */
+  /** Whether a recent block has used what the read left at its server, such as a portal. */
   wasTieUsed(sql: string): boolean {
     return (this.#records.get(shapeOf(sql))?.unusedTiesLeft ?? 0) > UNUSED_TIES.first
   }

@@ -12,7 +12,7 @@ import { OWN_STATEMENT } from '../translation/restores.ts'
 const BODY = MESSAGE_HEAD_BYTES
 const OF_PORTAL = 0x50
 const ROWS_MAX = 10_000
-/** Binding them must take less time than any usual `statement_timeout`. */
+/** Keeps the Bind of the carried rows shorter than any usual `statement_timeout`. */
 const BYTES_MAX = 1 << 20
 const COLUMNS_MAX = 1_600
 const BYTEA_OID = 17
@@ -30,7 +30,7 @@ const LOST = `DO 'BEGIN RAISE serialization_failure USING
   MESSAGE = ''the transaction has left its replica, which had more rows of this portal'',
   HINT = ''Run the transaction again. The statement now runs at the primary.''; END'`
 
-/** What a message does with the unnamed portal. A fetch that `empties` it has no limit. */
+/** A message's use of the unnamed portal. `empties` is a fetch without a limit. */
 export type PortalUse = 'replaces' | 'fetches' | 'fetches-one' | 'empties'
 
 export function unnamedPortalUses(messages: Buffer): PortalUse[] {
@@ -54,7 +54,7 @@ export function mayLeaveRows(use: PortalUse | undefined): boolean {
 
 /** The rows that a replica had left. */
 export class PortalRest {
-  /** Null beyond the limits. */
+  /** Null once the rows have exceeded `ROWS_MAX` or `BYTES_MAX`. */
   #rows: Buffer[] | null = []
   #bytes = 0
   /** The replica's RowDescription; null until all rows have come. */
@@ -87,7 +87,7 @@ export function describesCarried(chunk: Buffer, at: number): boolean {
   return chunk.readUInt16BE(at + BODY) > 0 && textAt(chunk, at + BODY + 2) === CARRIED_COLUMN
 }
 
-/** In the binary format: dimensions, a flag for nulls, the type, the length and the first index. */
+/** Writes a binary array. Its head has dimensions, a null flag, type, length and first index. */
 function byteaArray(values: ReadonlyArray<Buffer | null>): Buffer {
   const head = [1, 1, BYTEA_OID, values.length, 1].map(int32)
   const elements = values.flatMap((value) => (value ? [int32(value.length), value] : int32(-1)))

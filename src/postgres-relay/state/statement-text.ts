@@ -28,7 +28,7 @@ export interface TextMarks {
   /** Whether a block is open after the text; null if it neither begins nor ends one. */
   readonly leavesBlockOpen: boolean | null
   readonly callsLastval: boolean
-  /** Whether that call follows one of `setval()`, and is none of its arguments. */
+  /** Whether `lastval()` follows a call of `setval()`, and is none of its arguments. */
   readonly setsBeforeLastval: boolean
   /** Whether the client may learn the number of its server process. */
   readonly asksProcess: boolean

@@ -148,7 +148,7 @@ export class Translator {
     return this.#responses.splitter.isStreaming
   }
 
-  /** The bytes of that message which have yet to come. */
+  /** The bytes that the client still lacks of a message that it has in part. */
   get missingBytes(): number {
     return this.#responses.splitter.missingBytes
   }

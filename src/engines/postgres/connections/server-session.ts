@@ -75,7 +75,7 @@ interface Read extends Exchange {
   readonly prepared: PreparedStatement | null
   /** An earlier run has prepared it, and the server may not know it any more. */
   wasPrepared: boolean
-  /** Its parameters would get other types now, so its answer is dropped. */
+  /** The statement was prepared with outdated parameter types, so the read must run again. */
   hasOldTypes: boolean
   /** The server has taken the parameters of the command that runs, or that has failed. */
   isBound: boolean

@@ -28,7 +28,7 @@ const TUNING = /^(?:Query Tuning|Resource Usage \/ (?!Disk)|Reporting and Loggin
 
 /** Lifts the timeout of a role for the rest of a simple query. */
 export const NO_TIMEOUT = 'SET LOCAL statement_timeout = 0'
-/** Needs no right to `pg_roles`. */
+/** The OID of the session's user, as SQL that needs no right to `pg_roles`. */
 export const SESSION_USER_OID = `pg_catalog.to_regrole(pg_catalog.quote_ident(session_user))::pg_catalog.oid`
 
 /** Whether a session has the node's formats and encoding. */

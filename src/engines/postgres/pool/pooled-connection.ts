@@ -21,10 +21,10 @@ const ANSWER_TIMEOUT_MS = 5_000
 /** A statement without a client is cancelled this often, and its connection cut at last. */
 const CANCEL_MS = 1_000
 const ABANDONED_MS = 600_000
-/** It runs as a client's role, which may have a timeout, and no right to `pg_roles`. */
+/** The first query may run as a client's role, with a timeout and no right to `pg_roles`. */
 const FIRST_QUERY = `${NO_TIMEOUT}; SELECT pg_catalog.pg_backend_pid(), ${HAS_FORMATS},
   ${SESSION_USER_OID}, pg_catalog.current_database()`
-/** Its folder has the OID of the database. Hardening guides revoke the right to `pg_database`. */
+/** A file's folder is named by its database's OID, and needs no right to `pg_database`. */
 const SOME_FILE = "pg_catalog.pg_relation_filepath('pg_catalog.pg_class')"
 const DENIED = '42501'
 

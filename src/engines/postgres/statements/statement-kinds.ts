@@ -234,7 +234,7 @@ function kindOfStep(tree: Tree): StatementKind {
 
 function kindOfSetting(name: string, values: unknown): StatementKind {
   if (name === 'search_path') return { ...SETTING, setsPath: true }
-  // It pins the session, which could not write any more at a replica.
+  // This setting pins its session, and a session that is pinned at a replica cannot write.
   if (name === 'temp_buffers' && values !== undefined) return { ...SETTING, server: 'primary' }
   const modes = modesOf(values, name)
   if (name.endsWith('_read_only') || modes.get('transaction_read_only') === '0') return WRITE
