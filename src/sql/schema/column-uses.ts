@@ -1,16 +1,7 @@
 /** Finds a column in the constraints and indexes of its table, to rename it or drop them. */
-import { SqlLexer } from '../lexer.ts'
-import { fold } from '../names.ts'
-import { nameValue, sqlIdentifier } from '../quoting.ts'
+import { sqlIdentifier } from '../quoting.ts'
+import { type Token, tokenize } from '../tokens.ts'
 import { isSameName, type Table } from './table.ts'
-
-interface Token {
-  readonly kind: string
-  /** A word in lower case, a quoted name without its quotes; everything else as written. */
-  readonly text: string
-  readonly start: number
-  readonly end: number
-}
 
 type Definitions = Pick<Table, 'constraints' | 'indexes'>
 
@@ -25,11 +16,11 @@ export function usesOf(tokens: readonly Token[], column: string): number[] {
 }
 
 export function usesColumn(expression: string, column: string): boolean {
-  return usesOf(tokensOf(expression), column).length > 0
+  return usesOf(tokenize(expression), column).length > 0
 }
 
 export function withColumnRenamed(expression: string, from: string, to: string): string {
-  const tokens = tokensOf(expression)
+  const tokens = tokenize(expression)
   return usesOf(tokens, from).reduceRight((text, at) => {
     const { start, end } = tokens[at] as Token
     return text.slice(0, start) + sqlIdentifier(to) + text.slice(end)
@@ -60,15 +51,4 @@ export function dropUsesOfColumn(table: Definitions, column: string): void {
     ({ keys, predicate }) =>
       ![predicate ?? '', ...keys.map(({ sql }) => sql)].some((sql) => usesColumn(sql, column)),
   )
-}
-
-function tokensOf(expression: string): Token[] {
-  const lexer = new SqlLexer(expression, 'postgres')
-  const tokens: Token[] = []
-  for (let kind = lexer.next(); kind !== null; kind = lexer.next()) {
-    const { text: written, start, end } = lexer
-    const text = kind === 'word' ? fold(written) : kind === 'name' ? nameValue(written) : written
-    tokens.push({ kind, text, start, end })
-  }
-  return tokens
 }

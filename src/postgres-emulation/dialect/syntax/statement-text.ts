@@ -2,17 +2,9 @@
  * The text of a statement, which is changed token by token, so that everything else stays as the
  * client wrote it. Positions count bytes, as those of PostgreSQL's parser do.
  */
-import { SqlLexer, type TokenKind } from '../../../sql/lexer.ts'
-import { nameValue } from '../../../sql/quoting.ts'
-import { fold } from '../../../sql/names.ts'
+import { type Token, tokenize } from '../../../sql/tokens.ts'
 
-export interface Token {
-  readonly kind: Exclude<TokenKind, 'comment'>
-  /** A word in lower case, a quoted name without its quotes; everything else as written. */
-  readonly text: string
-  readonly start: number
-  readonly end: number
-}
+export type { Token }
 
 interface Edit {
   readonly start: number
@@ -226,16 +218,4 @@ function byPosition(a: Edit, b: Edit): number {
 
 function latin1(text: string): string {
   return Buffer.from(text).toString('latin1')
-}
-
-/** Bytes beyond ASCII are letters, as they are for PostgreSQL's scanner. */
-function tokenize(bytes: string): Token[] {
-  const lexer = new SqlLexer(bytes, 'postgres')
-  const tokens: Token[] = []
-  for (let kind = lexer.next(); kind !== null; kind = lexer.next()) {
-    const { text: written, start, end } = lexer
-    const text = kind === 'word' ? fold(written) : kind === 'name' ? nameValue(written) : written
-    tokens.push({ kind, text, start, end })
-  }
-  return tokens
 }
