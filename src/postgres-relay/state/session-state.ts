@@ -3,7 +3,7 @@
  * settings to another connection.
  */
 import { SESSION_USER_OID } from '../../engines/postgres/connections/session-check.ts'
-import { CODE_VERSION } from '../../engines/postgres/statements/stored-code.ts'
+import { LASTVAL_SEQUENCE, READ_LASTVAL } from './last-value.ts'
 
 export interface SessionState {
   /** The version of the database's stored code. */
@@ -22,17 +22,6 @@ export interface SessionState {
   readonly lastValue: string | null
 }
 
-/** A temporary sequence that gives `lastval()` its value from an earlier connection. */
-const LASTVAL_SEQUENCE = 'pg_temp.reedbase_lastval'
-/** Stands for a `lastval()` that the session's present role may not read. */
-export const UNREADABLE_VALUE = '?'
-/** `lastval()` fails if it has no value, so a block passes it on in a local setting. */
-const READ_LASTVAL = `DO 'BEGIN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', pg_catalog.lastval()::pg_catalog.text, true); EXCEPTION WHEN insufficient_privilege THEN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', ''${UNREADABLE_VALUE}'', true); WHEN OTHERS THEN NULL; END'`
-
-/** Asks for `lastval()` without PL/pgSQL. Fails with `NO_LASTVAL` if it has no value. */
-export const BARE_LASTVAL_QUERY = 'SELECT pg_catalog.lastval()'
-export const NO_LASTVAL = '55000'
-
 const TIMEOUTS = ['lock_timeout', 'statement_timeout']
 /** Switches the timeouts off for the rest of a query, and saves their values in local settings. */
 export const LIFT_TIMEOUTS = `SELECT ${TIMEOUTS.map(
@@ -45,11 +34,6 @@ export const LIFT_TIMEOUTS = `SELECT ${TIMEOUTS.map(
  */
 const SETTINGS_BEFORE_LIFT = `SELECT name, COALESCE(saved, setting) AS setting, CASE WHEN saved = reset_val THEN 'default' ELSE source END AS source, context FROM pg_catalog.pg_settings, LATERAL (SELECT CASE WHEN name IN ('${TIMEOUTS.join("', '")}') THEN (1000 * pg_catalog.date_part('epoch', NULLIF(pg_catalog.current_setting(pg_catalog.concat('reedbase_relay.', name)), '0')::pg_catalog.interval))::pg_catalog.int8::pg_catalog.text END) AS lifted (saved)`
 const SETTINGS = 'SELECT name, setting, source, context FROM pg_catalog.pg_settings'
-
-/** Asks for the version of the stored code if wanted, a space, and `lastval()` if it has one. */
-export function lastvalQuery(withVersion: boolean): string {
-  return `${READ_LASTVAL}; SELECT pg_catalog.concat(${withVersion ? CODE_VERSION : "''"}, ' ', pg_catalog.current_setting('reedbase_relay.lastval', true))`
-}
 
 /** Whether the login's own user may change the listed setting. Rights to one exist since 15. */
 const maySet = (serverVersion: number): string =>
@@ -106,28 +90,6 @@ export function readHexJson(value: string): unknown {
 
 export function textArray(texts: Iterable<string>): string {
   return `ARRAY[${[...texts].map(quote).join()}]::pg_catalog.text[]`
-}
-
-/**
- * Returns a statement that gives `lastval()` the value, unless it has one. Where no sequence may be
- * created, `lastval()` stays without a value, and the client gets the server's error for that.
- */
-export function lastvalStatement(value: string): string {
-  const create = `DROP SEQUENCE IF EXISTS ${LASTVAL_SEQUENCE}; CREATE SEQUENCE ${LASTVAL_SEQUENCE} MINVALUE -9223372036854775808 START ${BigInt(value)}; PERFORM pg_catalog.nextval('${LASTVAL_SEQUENCE}')`
-  return `DO $$BEGIN PERFORM pg_catalog.lastval(); EXCEPTION WHEN OTHERS THEN BEGIN ${create}; EXCEPTION WHEN OTHERS THEN NULL; END; END$$`
-}
-
-/** Undoes `lastvalStatement`. A read-only transaction refuses that, and `setval()` as well. */
-export const DROP_LASTVAL = `DO $$BEGIN DROP SEQUENCE ${LASTVAL_SEQUENCE}; EXCEPTION WHEN OTHERS THEN NULL; END$$`
-
-const BARE_LASTVAL = /^\s*select\s+(?:pg_catalog\.)?lastval\s*\(\s*\)\s*(?:;\s*)?$/i
-
-/**
- * Returns a query that answers a bare `SELECT lastval()` with the value; null for other texts. It
- * needs no sequence, and so works in transactions that are read-only, or are to be prepared.
- */
-export function lastvalAnswer(sql: string, value: string): string | null {
-  return BARE_LASTVAL.test(sql) ? `SELECT '${BigInt(value)}'::pg_catalog.int8 AS lastval` : null
 }
 
 /** Parses the single value that `stateQuery` returns. */

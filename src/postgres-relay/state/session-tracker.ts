@@ -10,7 +10,7 @@ import {
   type LinkState,
   serverVersionOf,
 } from '../../engines/postgres/links/server-link.ts'
-import { Effect, SETVAL } from '../../engines/postgres/statements/code-map.ts'
+import { Effect } from '../../engines/postgres/statements/code-map.ts'
 import {
   CODE_QUERY,
   type StoredCode,
@@ -19,20 +19,21 @@ import {
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
 import { keptByPooler } from '../pooler/carried-settings.ts'
 import type { ClientStatements } from './client-statements.ts'
-import { MESH_NAMES } from './mesh-changes.ts'
-import { QuestionObstacles } from './question-obstacles.ts'
 import {
   BARE_LASTVAL_QUERY,
   DROP_LASTVAL,
-  lastvalAnswer,
   lastvalQuery,
-  lastvalStatement,
+  LastValue,
   NO_LASTVAL,
+  UNREADABLE_VALUE,
+} from './last-value.ts'
+import { MESH_NAMES } from './mesh-changes.ts'
+import { QuestionObstacles } from './question-obstacles.ts'
+import {
   readState,
   RESET_QUERY,
   settingsQuery,
   stateQuery,
-  UNREADABLE_VALUE,
   type SessionState,
 } from './session-state.ts'
 import { isStateTag, type TextMarks } from './statement-text.ts'
@@ -80,10 +81,7 @@ export class SessionTracker {
   #isInDoubt = false
   /** The connection that has the session's latest values of sequences. */
   #sequencesOn: LinkState | null = null
-  #lastValue: string | null = null
-  #hasLastValue = false
-  /** A value that was brought to the connection, and that `setval()` may have changed since. */
-  #outdatedValue: string | null = null
+  readonly lastValue: LastValue
   /** The channels on which the session listens. */
   channels: readonly string[] = []
   /** Whether the transaction has had a SET LOCAL, which has the same tag as SET. */
@@ -113,6 +111,7 @@ export class SessionTracker {
     code: StoredCode,
   ) {
     this.#code = code
+    this.lastValue = new LastValue({ code, canBring: () => !this.#obstacles.lacksPlpgsql })
     this.#statements = statements
     this.#startSettings = startSettings
     this.#settings = settingsQuery(startSettings)
@@ -245,58 +244,15 @@ export class SessionTracker {
   /** Returns a query to run in place of one that only asks for an earlier `lastval()`, or null. */
   answerLastval(sql: string, link: LinkState): string | null {
     const isEarlier = !link.mayHaveTraces && this.#names.size === 0
-    return isEarlier && this.#lastValue !== null ? lastvalAnswer(sql, this.#lastValue) : null
+    return isEarlier ? this.lastValue.answer(sql) : null
   }
 
-  /** Whether the text, or code behind it, reads a `lastval()` that this connection may lack. */
-  #needsLastval(marks: TextMarks): boolean {
-    return !this.#hasLastValue && this.#lastValue !== null && this.#readsLastval(marks)
-  }
-
-  /** Returns a statement that brings `lastval()` to this connection, or removes an outdated one. */
-  #takeLastval(link: LinkState): string | null {
-    const isOutdated = this.#outdatedValue !== null
-    this.#outdatedValue = null
-    if (this.#lastValue === null) return isOutdated ? DROP_LASTVAL : null
-    if (this.#hasLastValue || this.#obstacles.lacksPlpgsql) return null
-    this.#hasLastValue = true
-    this.#handleTraces(link)
-    return lastvalStatement(this.#lastValue)
-  }
-
-  /** Whether the text reads or may change a `lastval()` of an earlier connection. */
-  touchesLastval(marks: TextMarks): boolean {
-    if (this.#lastValue === null) return this.#outdatedValue !== null && this.#readsLastval(marks)
-    return this.#needsLastval(marks) || this.#setsSequence(marks)
-  }
-
-  #readsLastval({ callsLastval, names }: TextMarks): boolean {
-    const { map } = this.#code
-    if (callsLastval || map === null || (map.all & Effect.readsLastval) === 0) return callsLastval
-    return (map.effectsOf(names) & Effect.readsLastval) !== 0
-  }
-
-  #setsSequence({ names }: TextMarks): boolean {
-    const effects = this.#code.map?.effectsOf(names) ?? 0
-    return (effects & Effect.setsSequence) !== 0 || names.includes(SETVAL)
-  }
-
-  /**
-   * Returns the statement that must come before such a text, or null. After `setval()` the value is
-   * forgotten, because only the earlier connection knew its sequence.
-   */
+  /** Returns the statement that must come before a text that touches `lastValue`, or null. */
   beforeLastval(marks: TextMarks, link: LinkState, mayRun: boolean): string | null {
-    const isSet = this.#lastValue !== null && this.#setsSequence(marks)
-    if (isSet && marks.setsBeforeLastval) this.#outdateLastval()
-    const sql = mayRun && this.#readsLastval(marks) ? this.#takeLastval(link) : null
-    if (isSet) this.#outdateLastval()
+    const sql = this.lastValue.statementBefore(marks, mayRun)
+    // A value is brought by a temporary sequence, which stays on the connection.
+    if (sql !== null && sql !== DROP_LASTVAL) this.#handleTraces(link)
     return sql
-  }
-
-  #outdateLastval(): void {
-    if (this.#hasLastValue) this.#outdatedValue = this.#lastValue
-    this.#lastValue = null
-    this.#hasLastValue = false
   }
 
   handleTag(tag: string, isOutsideBlock: boolean): void {
@@ -307,8 +263,10 @@ export class SessionTracker {
       if (name !== null && this.#statements.handleRemoved(name)) return
     }
     if (!isStateTag(tag, this.#pin !== null)) return
-    if (tag === 'DISCARD ALL' || tag === 'DISCARD SEQUENCES')
-      this.#lastValue = this.#sequencesOn = null
+    if (tag === 'DISCARD ALL' || tag === 'DISCARD SEQUENCES') {
+      this.lastValue.forget()
+      this.#sequencesOn = null
+    }
     // Within a block, a rollback would bring the hidden settings back.
     if ((tag === 'DISCARD ALL' || tag === 'RESET') && isOutsideBlock && this.#isHiddenSettingReset)
       this.#hasHiddenSetting = false
@@ -465,9 +423,7 @@ export class SessionTracker {
 
   /** Without a value the connection has drawn from no sequence, and the earlier one stays. */
   #handleLastValue(value: string | null): void {
-    if (value === null && !this.#has(Effect.setsSequence)) return
-    this.#lastValue = value === UNREADABLE_VALUE || value === this.#outdatedValue ? null : value
-    if (this.#lastValue !== null) this.#outdatedValue = null
+    if (value !== null || this.#has(Effect.setsSequence)) this.lastValue.handleRead(value)
   }
 
   #askState(link: LinkState): Question {
@@ -558,7 +514,7 @@ export class SessionTracker {
   /** Records that a `LeadingReset` comes before all else on the connection. */
   handleLeadingReset(link: LinkState): void {
     handleDiscarded(link)
-    this.#hasLastValue = this.#mustRestore = false
+    this.lastValue.isBrought = this.#mustRestore = false
     link.user = SOMEBODY
     link.settings = this.#settings
   }
@@ -566,7 +522,7 @@ export class SessionTracker {
   /** Returns the queries that make the connection this session's, often none. */
   setUp(link: LinkState): string[] {
     const mustReset = this.mustReset(link)
-    this.#hasLastValue &&= !mustReset && link.user === this && link === this.#sequencesOn
+    this.lastValue.isBrought &&= !mustReset && link.user === this && link === this.#sequencesOn
     const mustSet = mustReset || link.settings !== this.#settings
     // The last user's timeouts must not end the reset.
     const hasObstacles = mustReset
@@ -597,7 +553,7 @@ export class SessionTracker {
     this.#isLeaving = false
     this.#hasLoadedCode = false
     // An INSERT may have changed the value unseen.
-    if (this.#isInDoubt && (link === null || !isStandby(link))) this.#lastValue = null
+    if (this.#isInDoubt && (link === null || !isStandby(link))) this.lastValue.forget()
     if (!this.#isInDoubt) this.forgetStatements()
     this.#mustAsk = this.hasUnreadCommit = false
     this.#isAsking = false

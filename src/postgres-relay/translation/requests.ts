@@ -204,7 +204,7 @@ export class Requests {
     if (firstBatch(rest).length < rest.length) return false
     // The value of `lastval()` can only be brought along before the batch.
     const { named } = textsIn(rest, (name) => statements.find(name)?.sql)
-    return named?.some((sql) => this.#session.tracker.touchesLastval(marksOf(sql))) === false
+    return named?.some((sql) => this.#session.tracker.lastValue.isTouchedBy(marksOf(sql))) === false
   }
 
   /** Syncs the statements that the SQL of a Query or Parse message names. */
@@ -269,7 +269,7 @@ export class Requests {
 
   #bringLastval(marks: TextMarks): void {
     const { tracker } = this.#session
-    if (this.isLate || !tracker.touchesLastval(marks)) return
+    if (this.isLate || !tracker.lastValue.isTouchedBy(marks)) return
     const link = this.#deps.link()
     this.#runFirst(tracker.beforeLastval(marks, link, this.#batchStart >= 0 && !link.isShared))
   }

@@ -477,7 +477,9 @@ export class Translator {
 
   /** Whether a statement needs nothing of the translator but its record. */
   passesUnchanged(marks: TextMarks): boolean {
-    return marks.isPlain && !this.#tracker.mayPin(marks) && !this.#tracker.touchesLastval(marks)
+    return (
+      marks.isPlain && !this.#tracker.mayPin(marks) && !this.#tracker.lastValue.isTouchedBy(marks)
+    )
   }
 
   /** Returns a statement that the server is known to have as the client has prepared it. */
