@@ -307,7 +307,13 @@ export async function wireSamples(): Promise<WireSample[]> {
       encode: () => padPacket(encodePacket(ping), 200),
       decode: (bytes) => decodePacket(bytes, verifier),
     },
-    ...[{ outwaitsPause: true }, { expectsPrimary: true }, { lockTimeoutMs: 250 }].map((field) => ({
+    ...[
+      { outwaitsPause: true },
+      { expectsPrimary: true },
+      { lockTimeoutMs: 250 },
+      { clientSql: 'TABLE t' },
+      { isStep: true },
+    ].map((field) => ({
       name: `query request with ${Object.keys(field).join()}`,
       encode: () => encodeRequest(9, { ...request, parameters: [], ...field }, 29_000, 65_536),
       decode: decodeRequestFrame,

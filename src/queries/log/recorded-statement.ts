@@ -1,10 +1,9 @@
 /** The query log's record of a statement and its client, and the right to read it. */
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import { WITHHELD_MESSAGE } from '../../query-protocol/logged-error.ts'
+import { LOGGED_SQL_CHARS_MAX } from '../../query-protocol/wire/types.ts'
 import { holdsSecret, maskSecrets } from '../../sql/secrets.ts'
 import type { QueryRecord } from './views.ts'
-
-export const LOGGED_SQL_CHARS_MAX = 1_000
 
 export type Caller = Pick<QueryRecord, 'client' | 'credential' | 'application'>
 

@@ -5,12 +5,16 @@
 import type { Clock } from '../../base/time/clock.ts'
 import { toRequest } from '../../client/request.ts'
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
-import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
+import {
+  LOGGED_SQL_CHARS_MAX,
+  type QueryRequest,
+  type RouteReport,
+} from '../../query-protocol/wire/types.ts'
 import { type StayReason, stayText } from '../routing/core/stay-reasons.ts'
 import type { NodeStatements } from '../routing/core/estimate/measured.ts'
 import { addDuration } from '../routing/read-balance.ts'
 import type { TimedStatement } from '../routing/read-times.ts'
-import { LOGGED_SQL_CHARS_MAX, recordedSql } from './recorded-statement.ts'
+import { recordedSql } from './recorded-statement.ts'
 import type { QueryRecord } from './views.ts'
 import type { CountedStatement } from './statement-costs.ts'
 

@@ -168,6 +168,12 @@ function readRequest(): Request {
       case 25:
         request.lockTimeoutMs = reader.uint32()
         break
+      case 26:
+        request.clientSql = reader.string()
+        break
+      case 27:
+        request.isStep = reader.bool()
+        break
       default:
         reader.skip(tag)
     }

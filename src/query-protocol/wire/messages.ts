@@ -17,7 +17,13 @@ import { decodeValue, encodeValue } from './values.ts'
 import { serviceTimeCode, serviceTimeMs } from '../../mesh/load/wire/load.ts'
 import { encodeRoute } from './routes.ts'
 import { readTraceparent } from './traceparent.ts'
-import type { QueryRequest, QueryTrailer, RouteReport, TransactionStep } from './types.ts'
+import {
+  LOGGED_SQL_CHARS_MAX,
+  type QueryRequest,
+  type QueryTrailer,
+  type RouteReport,
+  type TransactionStep,
+} from './types.ts'
 import type { QueryWarning } from '../core/warnings.ts'
 import { encodeWarnings } from './warnings.ts'
 
@@ -133,6 +139,9 @@ export function encodeRequest(
   if (request.outwaitsPause === true) writer.uint32(23, 1)
   if (request.expectsPrimary === true) writer.uint32(24, 1)
   if (request.lockTimeoutMs !== undefined) writer.uint32(25, request.lockTimeoutMs)
+  if (request.clientSql !== undefined && request.clientSql !== request.sql)
+    writer.string(26, request.clientSql.slice(0, LOGGED_SQL_CHARS_MAX))
+  if (request.isStep === true) writer.uint32(27, 1)
   const bytes = writer.finishAs(field.request)
   if (bytes.length > frameBytesMax) {
     throw new MeshError(
@@ -159,6 +168,7 @@ export function decodeRequest(wire: Request): QueryRequest | null {
   if (!parameters.every(isKnown)) return null
   const hints = readHints(wire.hints)
   if (hints instanceof MeshError) return null
+  const isForwarded = wire.visited.length > 0
   return {
     database: wire.database,
     sql: wire.sql,
@@ -185,6 +195,9 @@ export function decodeRequest(wire: Request): QueryRequest | null {
     outwaitsPause: wire.outwaitsPause,
     expectsPrimary: wire.expectsPrimary,
     lockTimeoutMs: wire.lockTimeoutMs === 0 ? undefined : wire.lockTimeoutMs,
+    // A client must not choose how the log shows its statement.
+    clientSql: isForwarded ? wire.clientSql : undefined,
+    isStep: isForwarded ? wire.isStep : undefined,
     transaction:
       step === undefined
         ? undefined

@@ -5,6 +5,9 @@ import type { RouteHints } from '../../sql/hints.ts'
 import type { Priority } from '../../base/core/priority.ts'
 import type { QueryValue } from '../core/query-value.ts'
 
+/** The query log keeps this much of a statement. */
+export const LOGGED_SQL_CHARS_MAX = 1_000
+
 /** Marks a request as part of a transaction. */
 export interface TransactionStep {
   /** 32 hexadecimal digits, chosen by the client. */
@@ -70,10 +73,10 @@ export interface QueryRequest {
   readonly connection?: object
   /** The node asks this for itself, so it is no read of a client. It does not leave the node. */
   readonly isOfNode?: true
-  /** The statement of the PostgreSQL client that caused this query. It does not leave the node. */
+  /** The statement of the PostgreSQL client that caused this query. Only the query log reads it. */
   readonly clientSql?: string | undefined
-  /** The query only prepares or completes `clientSql`. It does not leave the node. */
-  readonly isStep?: boolean
+  /** The query only prepares or completes `clientSql`. Only the query log reads it. */
+  readonly isStep?: boolean | undefined
   /** Called when the server finds that the statement writes, although it looks like a read. */
   readonly onWrite?: () => void
   /**

@@ -13,15 +13,15 @@ const NAME = 'application-server-frankfurt-am-main-01'
 let mesh: TestMesh
 let source: NodeProcess
 let follower: NodeProcess
-let ports: { readonly http: number; readonly postgres: number }
+let ports: { readonly http: number; readonly source: number; readonly follower: number }
 
 beforeAll(async () => {
   mesh = await TestMesh.create()
-  ports = { http: await freePort(), postgres: await freePort() }
+  ports = { http: await freePort(), source: await freePort(), follower: await freePort() }
   source = await mesh.start(NAME, {
     args: [
       `--http-listen=127.0.0.1:${ports.http}`,
-      `--postgres-listen=127.0.0.1:${ports.postgres}`,
+      `--postgres-listen=127.0.0.1:${ports.source}`,
       // A slow step would be listed, too.
       '--slow-queries-after=1m',
     ],
@@ -29,7 +29,8 @@ beforeAll(async () => {
   const { tcpMultiaddrs: seeds } = await source.ready()
   await source.rdb(['db:create', 'shop'])
   const databaseArgs = ['--follow', 'numbers', '--follow', 'shop']
-  follower = await mesh.start('follower', { seeds, databaseArgs })
+  const args = [`--postgres-listen=127.0.0.1:${ports.follower}`]
+  follower = await mesh.start('follower', { seeds, databaseArgs, args })
   await follower.ready()
   await until('both copies', async () => {
     const { databases } = await follower.status()
@@ -78,27 +79,37 @@ it('counts reads at replicas only for a database with a primary', async () => {
 })
 
 describe.skipIf(chromiumPath === null)('the dashboard', () => {
-  it('lists each statement of a PostgreSQL client once, as it was sent', async () => {
-    const sent = [
-      'create table notes (id serial primary key, body text)',
-      "insert into notes (body) values ('a') returning id",
-      'select count(*) / 2 from notes',
-      'copy notes to stdout',
-    ]
-    const address = { host: '127.0.0.1', port: ports.postgres }
-    const client = new pg.Client({ ...address, user: 'app', database: 'shop' })
-    await client.connect()
-    for (const sql of sent) await client.query(sql)
-    await expect(client.query('select * from absent')).rejects.toThrow('absent')
-    await client.end()
-    const page = await openDashboard(1280)
-    await page.locator('#queries code', { hasText: 'absent' }).waitFor({ state: 'attached' })
-    const shown = await page.locator('#queries code').allTextContents()
-    expect(shown.toReversed().slice(-5)).toEqual([...sent, 'select * from absent'])
-    expect(shown.join()).not.toContain('duckdb_')
-    const response = await fetch(`http://127.0.0.1:${ports.http}/api/v1/statements?database=shop`)
-    expect(await response.text()).not.toContain('duckdb_')
-  })
+  it.each(['source', 'follower'] as const)(
+    'lists each statement of a PostgreSQL client once, as it was sent to the %s',
+    async (entry) => {
+      const sent = [
+        `create table ${entry} (id serial primary key, body text)`,
+        `insert into ${entry} (body) values ('a') returning id`,
+        `select count(*) / 2 from ${entry}`,
+        `copy ${entry} to stdout`,
+      ]
+      const last = `select * from ${entry}_absent`
+      const client = new pg.Client({
+        host: '127.0.0.1',
+        port: ports[entry],
+        user: 'app',
+        database: 'shop',
+      })
+      await client.connect()
+      // In a transaction, the follower's reads run at the source too.
+      await client.query('begin')
+      for (const sql of sent) await client.query(sql)
+      await expect(client.query(last)).rejects.toThrow('absent')
+      await client.end()
+      const page = await openDashboard(1280)
+      await page.locator('#queries code', { hasText: last }).waitFor({ state: 'attached' })
+      const shown = await page.locator('#queries code').allTextContents()
+      expect(shown.toReversed().filter((sql) => sql.includes(entry))).toEqual([...sent, last])
+      expect(shown.join()).not.toContain('duckdb_')
+      const response = await fetch(`http://127.0.0.1:${ports.http}/api/v1/statements?database=shop`)
+      expect(await response.text()).not.toContain('duckdb_')
+    },
+  )
 
   it.each([360, 1280])("shows the node's whole name and roles at %i px", async (width) => {
     const page = await openDashboard(width)

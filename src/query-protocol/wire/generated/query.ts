@@ -417,6 +417,8 @@ export interface Request {
   outwaitsPause?: boolean
   expectsPrimary?: boolean
   lockTimeoutMs?: number
+  clientSql?: string
+  isStep?: boolean
 }
 
 export namespace Request {
@@ -558,6 +560,16 @@ export namespace Request {
           w.uint32(obj.lockTimeoutMs)
         }
 
+        if (obj.clientSql != null) {
+          w.uint32(210)
+          w.string(obj.clientSql)
+        }
+
+        if (obj.isStep != null) {
+          w.uint32(216)
+          w.bool(obj.isStep)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -694,6 +706,14 @@ export namespace Request {
             }
             case 25: {
               obj.lockTimeoutMs = reader.uint32()
+              break
+            }
+            case 26: {
+              obj.clientSql = reader.string()
+              break
+            }
+            case 27: {
+              obj.isStep = reader.bool()
               break
             }
             default: {

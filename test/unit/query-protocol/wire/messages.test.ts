@@ -270,6 +270,16 @@ describe('requests', () => {
     expect(refusalOfRequest({ ...raw, ...change }).message).toMatch(/^(the request|parameter 1) /)
   })
 
+  it("carry the start of the client's statement, but only from a peer", () => {
+    const origin = { clientSql: 'x'.repeat(5_000), isStep: true }
+    expect(roundTrip({ ...base, ...origin, visited: ['a'] })).toMatchObject({
+      clientSql: 'x'.repeat(1_000),
+      isStep: true,
+    })
+    const fromClient = roundTrip({ ...base, ...origin })
+    expect([fromClient?.clientSql, fromClient?.isStep]).toEqual([undefined, undefined])
+  })
+
   it('get a timeout if they name none', () => {
     expect(decodeRequest({ ...raw, timeoutMs: 0 })?.timeoutMs).toBe(30_000)
   })
