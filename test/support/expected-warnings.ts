@@ -16,7 +16,7 @@ export const OF_A_KILLED_NODE = [
   /^no (?:seed|remembered member) answered|^The writes of \w+ (?:stay here|did not return)/,
   /is not followed|may have commits that the new primary lacks|ends within a commit/,
   /^Closed connections of PostgreSQL clients|hands the writes of|^seed .* is not reachable/,
-  // The node may be dialling a peer at that moment.
+  // A node that has just started does not know yet that the caller is a member.
   /^Refused inbound connections: 1 whose handshake was not finished/,
 ]
 
