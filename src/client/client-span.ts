@@ -53,7 +53,7 @@ export async function withClientSpan(
       ...response,
       batches: new PassedBatches(response.batches, {
         explain: (error) => {
-          fail(span, loggedError(error, request.sql))
+          fail(span, loggedError(error, request))
           return error
         },
         handleEnded: () => {
@@ -62,7 +62,7 @@ export async function withClientSpan(
       }),
     }
   } catch (error) {
-    fail(span, loggedError(error, request.sql))
+    fail(span, loggedError(error, request))
     span.end()
     throw error
   }

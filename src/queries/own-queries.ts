@@ -272,7 +272,7 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
     const failure = toMeshError(error)
     if (failure.code === 'ERR_INTERNAL')
       this.#deps.log.error(
-        { err: loggedError(failure.cause ?? failure, this.#request.sql) },
+        { err: loggedError(failure.cause ?? failure, this.#request) },
         'a query failed because of a bug in this program',
       )
     return this.#write?.explain(failure) ?? failure

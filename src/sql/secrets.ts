@@ -59,6 +59,9 @@ interface Secret {
   readonly shown: string
 }
 
+/** A secret that the statement uses, but that its text does not have. */
+const UNSHOWN: Secret = { start: 0, end: 0, shown: '' }
+
 interface Token {
   readonly kind: TokenKind
   readonly text: string
@@ -70,20 +73,55 @@ interface Token {
 
 /** Replaces each secret by `***`. */
 export function maskSecrets(sql: string): string {
-  if (!HINT.test(sql)) return sql
-  let masked = ''
-  let from = 0
-  for (const { start, end, shown } of new SecretFinder(sql).find()) {
-    if (start >= from) masked += sql.slice(from, start) + shown
-    from = Math.max(from, end)
-  }
-  return masked + sql.slice(from)
+  return HINT.test(sql) ? replace(sql, new SecretFinder(sql).find()) : sql
 }
 
 /** Whether the statement has a secret, or takes one as a parameter. */
 export function holdsSecret(sql: string): boolean {
   if (!HINT.test(sql)) return false
   return sql.length > SCANNED_CHARS_MAX || new SecretFinder(sql).find().length > 0
+}
+
+/**
+ * Masks a text, and each of its literals that `twin` does not show. The twin is the same statement
+ * in another dialect, where a secret may be known that the text does not reveal as one.
+ */
+export function maskSecretsOfBoth(sql: string, twin: string): string {
+  if (twin === sql || !holdsSecret(twin)) return maskSecrets(sql)
+  const shown = new Set(
+    literalsOf(maskSecrets(twin.slice(0, SCANNED_CHARS_MAX))).map(({ text }) => text),
+  )
+  const own = maskSecrets(sql)
+  const hidden = literalsOf(own).filter(({ text }) => !shown.has(text))
+  return replace(
+    own,
+    hidden.map(({ start, end }) => ({ start, end, shown: QUOTED_MASK })),
+  )
+}
+
+function literalsOf(sql: string): Token[] {
+  return tokensOf(sql).filter(({ kind }) => kind === 'string' || kind === 'number')
+}
+
+function tokensOf(sql: string): Token[] {
+  const lexer = new SqlLexer(sql, 'unknown')
+  const tokens: Token[] = []
+  for (let kind = lexer.nextWithComments(); kind !== null; kind = lexer.nextWithComments()) {
+    const { text, keyword, start, end, isClosed } = lexer
+    tokens.push({ kind, text, keyword, start, end, isClosed })
+  }
+  return tokens
+}
+
+/** @param secrets in the order of their starts */
+function replace(sql: string, secrets: readonly Secret[]): string {
+  let masked = ''
+  let from = 0
+  for (const { start, end, shown } of secrets) {
+    if (start >= from) masked += sql.slice(from, start) + shown
+    from = Math.max(from, end)
+  }
+  return masked + sql.slice(from)
 }
 
 class SecretFinder {
@@ -103,13 +141,9 @@ class SecretFinder {
 
   /** Returns the secrets by their start. They may overlap. */
   find(): Secret[] {
-    const lexer = new SqlLexer(this.#sql, 'unknown')
-    for (let kind = lexer.nextWithComments(); kind !== null; kind = lexer.nextWithComments()) {
-      const { text, keyword, start, end, isClosed } = lexer
-      const token = { kind, text, keyword, start, end, isClosed }
-      if (kind === 'comment') this.#searchInside(token)
+    for (const token of tokensOf(this.#sql))
+      if (token.kind === 'comment') this.#searchInside(token)
       else this.#tokens.push(token)
-    }
     for (let token = this.#take(); token !== undefined; token = this.#take()) this.#read(token)
     this.#maskApart()
     this.#searchUrls()
@@ -183,15 +217,21 @@ class SecretFinder {
     const before = this.#tokens[this.#at - 2]?.keyword ?? ''
     if (this.#masksStrings && !PUBLIC_OPTIONS.has(before)) this.#maskLiteral(token)
     else if (this.#isNamedAfter()) this.#maskLiteral(token)
-    else if (NAMING_STRING.test(token.text)) {
-      if (this.#next?.text !== ',' && this.#next?.text !== ':') return
-      this.#at++
-      this.#maskExpression()
-    } else if (this.#searchInside(token)) {
+    else if (NAMING_STRING.test(token.text)) this.#readNamedValue()
+    else if (this.#searchInside(token)) {
       // The secret may go on outside of the literal: after a stray quote, or in a concatenation.
       if (this.#goesOn(token)) this.#maskToEnd(token.end, '')
       else if (this.#next?.text === '||' || /%[Ls]/.test(token.text)) this.#maskFurtherStrings()
     }
+  }
+
+  /** Masks the value after a string that names a secret: a setting, a header or a key of JSON. */
+  #readNamedValue(): void {
+    // A translation puts the setting's value in place of this call.
+    if (this.#tokens[this.#at - 3]?.keyword === 'CURRENT_SETTING') this.#found.push(UNSHOWN)
+    if (![',', ':', '='].includes(this.#next?.text ?? '')) return
+    this.#at++
+    this.#maskExpression()
   }
 
   /** Whether the name of a secret follows the value: `'…' AS password`, `'…' = password`. */
@@ -206,7 +246,7 @@ class SecretFinder {
   /** The values may also be parameters, so the statement holds a secret even without a string. */
   #maskFurtherStrings(): void {
     this.#masksStrings = true
-    this.#found.push({ start: 0, end: 0, shown: '' })
+    this.#found.push(UNSHOWN)
   }
 
   /** Masks the value that follows the name of a secret. */
@@ -251,11 +291,16 @@ class SecretFinder {
         return
       this.#at++
       depth += nesting(token)
-      wantsOperand = isJoining && text !== '?'
+      wantsOperand = (isJoining && text !== '?') || (kind === 'word' && this.#isTypeOfLiteral())
       if (kind === 'string' || kind === 'number') this.#maskLiteral(token)
       else if (kind === 'parameter' || text === '?' || text === '$')
         this.#found.push({ start, end: start, shown: '' })
     }
+  }
+
+  /** Whether the word just read is the type of a literal: `text '…'`, `character varying '…'`. */
+  #isTypeOfLiteral(): boolean {
+    return this.#next?.kind === 'string' || this.#next?.keyword === 'VARYING'
   }
 
   /** Masks the token just read. */

@@ -136,6 +136,13 @@ const QUERY_COLUMNS: ReadonlyArray<Column<QueryRecord>> = [
   ['application', 'VARCHAR', ({ application }) => application ?? null],
 ]
 
+/** It comes last in both tables, so that their older columns keep their places. */
+const IS_INTERNAL: Column<QueryRecord> = [
+  'is_internal',
+  'BOOLEAN',
+  ({ isInternal }) => isInternal === true,
+]
+
 export const LIVE_TABLES: readonly LiveTable[] = [
   liveTable(
     'nodes',
@@ -225,15 +232,15 @@ export const LIVE_TABLES: readonly LiveTable[] = [
     ['ttl_ms', 'DOUBLE', ({ ttlMs }) => ttlMs],
     ['waiting', 'VARCHAR[]', ({ waiting }) => waiting.map(({ name }) => name)],
   ]),
-  liveTable(
-    'queries',
-    ({ inspection, reader }) => seenBy(reader, inspection.recentQueries()),
-    QUERY_COLUMNS,
-  ),
+  liveTable('queries', ({ inspection, reader }) => seenBy(reader, inspection.recentQueries()), [
+    ...QUERY_COLUMNS,
+    IS_INTERNAL,
+  ]),
   liveTable('slow_queries', ({ inspection, reader }) => seenBy(reader, inspection.slowQueries()), [
     ...QUERY_COLUMNS,
     ['plan', 'VARCHAR', ({ plan }) => plan],
     ['plan_problem', 'VARCHAR', ({ planProblem }) => planProblem],
+    IS_INTERNAL,
   ]),
   liveTable(
     'statements',

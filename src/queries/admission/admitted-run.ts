@@ -26,6 +26,7 @@ export interface AdmittedRunDeps {
 export interface AdmittedRequest extends Pick<
   QueryRequest,
   | 'sql'
+  | 'clientSql'
   | 'parameters'
   | 'priority'
   | 'access'
@@ -183,7 +184,7 @@ class EngineRun implements BatchObserver {
     const explained = this.#request.signal.aborted
       ? error
       : (this.#deps.uses?.explain(this.#engine.database, error) ?? error)
-    this.#span?.end(loggedError(explained, this.#request.sql))
+    this.#span?.end(loggedError(explained, this.#request))
     return explained
   }
 

@@ -14,7 +14,13 @@ import type {
 } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import { isDeclined } from '../placement/forwarding.ts'
-import { type Caller, callerOf, recordedAttempts, recordedSql } from './recorded-statement.ts'
+import {
+  type Caller,
+  callerOf,
+  recordedAttempts,
+  recordedClientSql,
+  recordedStep,
+} from './recorded-statement.ts'
 import { RelayedQuery } from './relayed-queries.ts'
 import type { QueryDecision, QueryRecord } from './views.ts'
 import { loggedError } from '../../query-protocol/logged-error.ts'
@@ -293,7 +299,7 @@ class WatchedQuery implements QueryWatch {
   record(id: number): QueryRecord {
     const { outcome, code, engineMs, durationMs, wasDeclined } = this.#end as QueryEnd
     const { mode, self, nameOf } = this.#deps
-    const { database, sql, clientSql = sql, isStep, isOfNode, visited } = this.request
+    const { database, isStep, isOfNode, visited } = this.request
     const [entry] = visited
     const route = this.#route
     const isHere = this.#firstAnswerMs !== null && route === null
@@ -304,15 +310,17 @@ class WatchedQuery implements QueryWatch {
         : null
     const rows = this.#rows
     const isSlow = this.#deps.isSlow(database, { waitedMs: durationMs - this.#pausedMs, rows })
-    // The client notices a step that fails or is slow, so that one is recorded as its statement.
-    const isInternal = (isStep === true || isOfNode === true) && outcome === 'ok' && !isSlow
+    // A step that fails ends the client's statement, and is recorded as that.
+    const isInternal = (isStep === true || isOfNode === true) && outcome === 'ok'
+    const sql = (): string =>
+      isInternal ? recordedStep(this.request, isSlow) : recordedClientSql(this.request)
     const record: QueryRecord = {
       id,
       startedWallMs: this.#startedWallMs,
       durationMs,
       firstAnswerMs: this.#firstAnswerMs,
       database,
-      sql: mode === 'full' ? recordedSql(isInternal ? sql : clientSql) : '',
+      sql: mode === 'full' ? sql() : '',
       ...(isInternal && { isInternal }),
       access: this.#access,
       priority: this.#priority,
@@ -323,7 +331,7 @@ class WatchedQuery implements QueryWatch {
       latencyMs: route?.latencyMs ?? null,
       reason: route?.reason ?? this.#reason,
       strategy: route?.strategy ?? this.#strategy,
-      failedAttempts: recordedAttempts(route?.failedAttempts ?? [], sql),
+      failedAttempts: recordedAttempts(route?.failedAttempts ?? [], this.request),
       decisionUs: this.#decisionUs,
       rows,
       engineMs,
@@ -357,19 +365,19 @@ class WatchedQuery implements QueryWatch {
       ...(executedBy === undefined ? {} : { 'reedbase.executed_by': executedBy.name }),
     })
     // A caller that leaves early is no error.
-    this.span.end(outcome === 'error' ? loggedError(error, this.request.sql) : undefined)
+    this.span.end(outcome === 'error' ? loggedError(error, this.request) : undefined)
   }
 }
 
 function startSpan(tracing: Tracing, request: QueryRequest, mode: QueryLogDeps['mode']): TraceSpan {
   const { name, attributes } = spanForm(request)
-  const { sql, transaction, visited, traceparent: parent = '' } = request
+  const { transaction, visited, traceparent: parent = '' } = request
   return tracing.start(name, {
     kind: 'server',
     parent,
     attributes: {
       ...attributes,
-      ...(mode === 'full' ? { 'db.query.text': recordedSql(sql) } : {}),
+      ...(mode === 'full' ? { 'db.query.text': recordedClientSql(request) } : {}),
       'reedbase.hops': visited.length,
       ...(transaction === undefined ? {} : { 'reedbase.transaction': transaction.id }),
     },

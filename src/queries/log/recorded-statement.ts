@@ -1,23 +1,47 @@
 /** The query log's record of a statement and its client, and the right to read it. */
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
-import { WITHHELD_MESSAGE } from '../../query-protocol/logged-error.ts'
+import {
+  queryHoldsSecret,
+  type QueryTexts,
+  WITHHELD_MESSAGE,
+} from '../../query-protocol/logged-error.ts'
 import { LOGGED_SQL_CHARS_MAX } from '../../query-protocol/wire/types.ts'
-import { holdsSecret, maskSecrets } from '../../sql/secrets.ts'
+import { maskSecretsOfBoth } from '../../sql/secrets.ts'
 import type { QueryRecord } from './views.ts'
+
+const STEP_MARK = '/* a step of */ '
 
 export type Caller = Pick<QueryRecord, 'client' | 'credential' | 'application'>
 
-/** Cuts the text and masks its secrets. Every record and span gets its statement from here. */
-export function recordedSql(sql: string): string {
-  return maskSecrets(sql.slice(0, LOGGED_SQL_CHARS_MAX)).slice(0, LOGGED_SQL_CHARS_MAX)
+/**
+ * Cuts the text and masks its secrets. Every record and span gets its statement from here.
+ * @param twin the statement's other text, if it was translated
+ */
+export function recordedSql(sql: string, twin?: string): string {
+  const start = sql.slice(0, LOGGED_SQL_CHARS_MAX)
+  return maskSecretsOfBoth(start, twin ?? start).slice(0, LOGGED_SQL_CHARS_MAX)
+}
+
+/** Returns the statement as its client has sent it. */
+export function recordedClientSql({ sql, clientSql }: QueryTexts): string {
+  return clientSql === undefined ? recordedSql(sql) : recordedSql(clientSql, sql)
+}
+
+/**
+ * Returns the text of a query that the node has made for itself. The client notices a slow one, so
+ * that one names the statement which had to wait.
+ */
+export function recordedStep({ sql, clientSql }: QueryTexts, isSlow: boolean): string {
+  if (!isSlow || clientSql === undefined) return recordedSql(sql, clientSql)
+  return recordedSql(STEP_MARK + clientSql, sql)
 }
 
 /** Drops the messages of the attempts if they may quote a secret of the statement. */
 export function recordedAttempts(
   attempts: QueryRecord['failedAttempts'],
-  sql: string,
+  query: QueryTexts,
 ): QueryRecord['failedAttempts'] {
-  return attempts.length > 0 && holdsSecret(sql)
+  return attempts.length > 0 && queryHoldsSecret(query)
     ? attempts.map((attempt) => ({ ...attempt, message: WITHHELD_MESSAGE }))
     : attempts
 }

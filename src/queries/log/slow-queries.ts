@@ -141,6 +141,6 @@ export class SlowQueries {
 
 function masked(query: SlowQueryView): SlowQueryView {
   if (!holdsSecret(query.sql)) return query
-  const failedAttempts = recordedAttempts(query.failedAttempts, query.sql)
+  const failedAttempts = recordedAttempts(query.failedAttempts, query)
   return { ...query, sql: recordedSql(query.sql), failedAttempts, ...SECRET_PLAN }
 }

@@ -14,7 +14,7 @@ import { type Plan, SECRET_PLAN } from './slow-queries.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { cancelledError } from '../../engines/engine-errors.ts'
 import { errorMessage } from '../../base/errors.ts'
-import { holdsSecret } from '../../sql/secrets.ts'
+import { queryHoldsSecret } from '../../query-protocol/logged-error.ts'
 import type { ListedServer } from '../../databases/listed/listed-server.ts'
 import type { PostgresEngine } from '../../engines/postgres/engine-options.ts'
 import { SqlLexer } from '../../sql/lexer.ts'
@@ -68,7 +68,7 @@ export class StatementPlans {
       )
     const engine = listed?.engine ?? engines.get(database)
     if (mode !== 'full') return noPlan('A plan shows values, and queryLog is redacted.')
-    if (holdsSecret(sql)) return SECRET_PLAN
+    if (queryHoldsSecret(request)) return SECRET_PLAN
     if (code === INSUFFICIENT_PRIVILEGE) return noPlan('The client may not run the statement.')
     if (listed === undefined && executedBy !== null && executedBy.peerId !== self.peerId)
       return noPlan(`${executedBy.name} ran the query: look into its own slow_queries.`)

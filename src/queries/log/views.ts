@@ -14,10 +14,7 @@ export interface QueryRecord {
   /** Time from arrival to the first answer, before any row; null without an answer. */
   readonly firstAnswerMs: number | null
   readonly database: string
-  /**
-   * The first 1,000 characters, with secrets masked; empty when texts are not kept. The node of a
-   * PostgreSQL client records the client's text, and a peer its translation for DuckDB.
-   */
+  /** The client's first 1,000 characters, with secrets masked; empty when texts are not kept. */
   readonly sql: string
   /** The node made this query for itself, such as a look-up of columns; otherwise absent. */
   readonly isInternal?: true

@@ -369,7 +369,7 @@ export class Forwarding {
           return { attempt, result }
         },
         (error: unknown) => {
-          span?.end(loggedError(error, request.sql ?? ''))
+          span?.end(loggedError(error, { ...request, sql: request.sql ?? '' }))
           return { attempt, result: toError(error) }
         },
       ),

@@ -334,7 +334,7 @@ export class ServedQuery {
     else this.#context.counters.failed++
     if (cause.code === 'ERR_INTERNAL')
       this.#context.log?.error(
-        { err: loggedError(cause.cause ?? cause, this.#request.sql) },
+        { err: loggedError(cause.cause ?? cause, this.#request) },
         'a query failed because of a bug in this program',
       )
     const frame = encodeFailure(this.id, error, error.details.started !== 'no')

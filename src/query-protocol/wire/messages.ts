@@ -141,7 +141,7 @@ export function encodeRequest(
   if (request.lockTimeoutMs !== undefined) writer.uint32(25, request.lockTimeoutMs)
   if (request.clientSql !== undefined && request.clientSql !== request.sql)
     writer.string(26, request.clientSql.slice(0, LOGGED_SQL_CHARS_MAX))
-  if (request.isStep === true) writer.uint32(27, 1)
+  if (request.isStep === true || request.isOfNode === true) writer.uint32(27, 1)
   const bytes = writer.finishAs(field.request)
   if (bytes.length > frameBytesMax) {
     throw new MeshError(

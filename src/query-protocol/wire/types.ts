@@ -71,7 +71,7 @@ export interface QueryRequest {
   readonly lockTimeoutMs?: number | undefined
   /** The same object for all queries of one PostgreSQL client. It does not leave the node. */
   readonly connection?: object
-  /** The node asks this for itself, so it is no read of a client. It does not leave the node. */
+  /** The node asks this for itself, so it is no read of a client. A peer takes it for a step. */
   readonly isOfNode?: true
   /** The statement of the PostgreSQL client that caused this query. Only the query log reads it. */
   readonly clientSql?: string | undefined

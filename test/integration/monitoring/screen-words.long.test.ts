@@ -87,6 +87,7 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
         `insert into ${entry} (body) values ('a') returning id`,
         `select count(*) / 2 from ${entry}`,
         `copy ${entry} to stdout`,
+        `alter sequence ${entry}_id_seq restart with 50`,
       ]
       const last = `select * from ${entry}_absent`
       const client = new pg.Client({

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { holdsSecret, maskSecrets } from '../../../src/sql/secrets.ts'
+import { holdsSecret, maskSecrets, maskSecretsOfBoth } from '../../../src/sql/secrets.ts'
 
 /** Each statement has a secret that starts with `hunt` and ends with `er2`. */
 const SECRETS = [
@@ -48,6 +48,9 @@ const SECRETS = [
   `SELECT * FROM f(password := 'hunt' || 'er2')`,
   `UPDATE users SET password = crypt('hunter2', gen_salt('bf')) WHERE id = 1`,
   `SELECT 1 FROM users WHERE password = "hunter2"`,
+  `UPDATE users SET password = text 'hunter2'`,
+  `UPDATE users SET api_key = character varying 'hunter2'`,
+  `SELECT 1 FROM users WHERE settings ->> 'token' = 'hunter2'`,
   `INSERT INTO users (name, password) VALUES ('ann', 'hunter2')`,
   `INSERT INTO t VALUES ('{"password": "hunt er2"}')`,
   `DO $$ BEGIN ALTER ROLE ann PASSWORD 'hunter2'; END $$`,
@@ -130,8 +133,23 @@ describe('maskSecrets', () => {
     'UPDATE users SET password = $1',
     'SELECT 1 FROM users WHERE password = ?',
     'INSERT INTO users (password) VALUES ($1)',
+    "SELECT current_setting('app.password')",
   ])('knows that %s takes a secret as a parameter', (sql) => {
     expect(maskSecrets(sql)).toBe(sql)
     expect(holdsSecret(sql)).toBe(true)
+  })
+})
+
+describe('maskSecretsOfBoth', () => {
+  it.each([
+    [
+      `SELECT 1 FROM t WHERE (token) = 4711 AND (api_key) = 'x' AND name = 'ann'`,
+      `SELECT 1 FROM t WHERE token = 4711 AND api_key = 'x' AND name = 'ann'`,
+      `SELECT 1 FROM t WHERE (token) = '***' AND (api_key) = '***' AND name = 'ann'`,
+    ],
+    [`SELECT 'hunt`, `SELECT 'hunter2' AS password`, `SELECT '***'`],
+    [`SELECT 'a' || 7 / 2`, `SELECT concat(E'a', 7 // 2)`, `SELECT 'a' || 7 / 2`],
+  ])('shows no more of %s than of its twin', (sql, twin, masked) => {
+    expect(maskSecretsOfBoth(sql, twin)).toBe(masked)
   })
 })

@@ -6,7 +6,7 @@ import type { QueryRequest } from '../../../query-protocol/wire/types.ts'
 import { firstWord } from '../../../sql/statements.ts'
 import type { Work } from '../machine/work.ts'
 
-/** Queries that begin with these words only prepare a change of tables. */
+/** Queries that begin with these words only prepare a change, unless they restart a sequence. */
 const PREPARING: ReadonlySet<string> = new Set(['SELECT', 'WITH', 'BEGIN', 'PREPARE'])
 
 export class ClientStatement {
@@ -29,8 +29,12 @@ export class ClientStatement {
 
   /** Returns the fields of the request for a query that the session has written. */
   originOf(sql: string): Pick<QueryRequest, 'clientSql' | 'isStep'> {
-    const isFirstChange = this.#awaitsChange && !PREPARING.has(firstWord(sql, 'duckdb'))
+    const isFirstChange = this.#awaitsChange && !isPreparing(sql)
     if (isFirstChange) this.#awaitsChange = false
     return { clientSql: this.#sql, isStep: !isFirstChange }
   }
+}
+
+function isPreparing(sql: string): boolean {
+  return PREPARING.has(firstWord(sql, 'duckdb')) && !sql.startsWith('SELECT setval(')
 }

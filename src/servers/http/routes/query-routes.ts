@@ -78,7 +78,7 @@ export function addQueryRoutes(
     signal.addEventListener('abort', () => body.destroy())
     body.once('error', (error) =>
       log.debug(
-        { err: loggedError(error, query.sql), database: query.database },
+        { err: loggedError(error, query), database: query.database },
         'Broke off an HTTP response',
       ),
     )

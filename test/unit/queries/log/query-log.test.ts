@@ -66,6 +66,35 @@ describe('QueryLog', () => {
     },
   )
 
+  it('counts a translated statement once, and names it in a slow step', async () => {
+    const { handle, ended, clock } = logOf(async (asked, given) => {
+      if (asked.sql.includes('slow')) clock.advance(1_000)
+      return await answering(asked, given)
+    })
+    const clientSql = 'TABLE t'
+    for (const asked of [
+      { sql: 'SELECT fast', isStep: true },
+      { sql: 'SELECT slow', isStep: true },
+      { sql: 'SELECT * FROM t' },
+    ])
+      await readAll((await handle(request({ ...asked, clientSql }), context())).batches)
+    expect(ended.map(({ sql, isInternal }) => [sql, isInternal])).toEqual([
+      ['SELECT fast', true],
+      ['/* a step of */ TABLE t', true],
+      ['TABLE t', undefined],
+    ])
+    expect(statementGroups(ended)).toHaveLength(1)
+  })
+
+  it.each([
+    { sql: "SELECT 'hunter2' AS password", clientSql: "SELECT 'hunter2' password" },
+    { sql: "SELECT f('hunter2')", clientSql: "SELECT password = 'hunter2'", isStep: true },
+  ])('masks a secret that only one of two texts reveals: %j', async (asked) => {
+    const { handle, ended } = logOf(answering)
+    await readAll((await handle(request(asked), context())).batches)
+    expect(ended.map(({ sql }) => sql)).toEqual([expect.stringContaining("'***'")])
+  })
+
   it('names the token of the client', async () => {
     const { handle, ended } = logOf(answering)
     const rights = { client: 'grafana', databases: 'all', writes: false } as const

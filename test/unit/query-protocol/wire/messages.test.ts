@@ -276,6 +276,7 @@ describe('requests', () => {
       clientSql: 'x'.repeat(1_000),
       isStep: true,
     })
+    expect(roundTrip({ ...base, isOfNode: true, visited: ['a'] })?.isStep).toBe(true)
     const fromClient = roundTrip({ ...base, ...origin })
     expect([fromClient?.clientSql, fromClient?.isStep]).toEqual([undefined, undefined])
   })

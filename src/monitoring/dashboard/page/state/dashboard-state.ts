@@ -172,7 +172,7 @@ export function queriesCame(queries: readonly QueryRecord[]): Change {
   return (state) => {
     const seen = new Set(state.queries.map(({ key }) => key))
     const fresh = queries
-      .filter(({ isInternal }) => isInternal !== true)
+      .filter(({ isInternal, isSlow }) => isInternal !== true || isSlow)
       .map((query) => ({ key: queryKey(query), query }))
       .filter(({ key }) => !seen.has(key) && seen.add(key))
     if (fresh.length === 0) return state
