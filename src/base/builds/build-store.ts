@@ -30,6 +30,10 @@ const copyName = /^[0-9a-f]{16}(-\w{6})?$/
 /** Every build has this file, and every installation writes it anew. */
 const MAIN_FILE = 'dist/bundle/main.js'
 
+/** A copy has only these names at its top, and always one of the marks. */
+const COPY_NAMES = ['users', 'package.json', 'dist', 'node_modules', 'deleted']
+const COPY_MARKS = ['users', MAIN_FILE, 'deleted']
+
 /** Names of the files in `users` that this module has created. */
 const ownUsers = new Set<string>()
 
@@ -84,11 +88,7 @@ export function mainVersion(installation: string): string | null {
 
 /** Deletes the unused copies in a store that an earlier start has used, and this one does not. */
 export function clearFormerStore(store: string): void {
-  if (!fs.existsSync(store) || !isOwnFolder(store)) return
-  // A folder of this name may also hold files of the user, so delete only what is surely a copy.
-  const isCopy = (copy: string): boolean =>
-    ['users', MAIN_FILE].every((path) => fs.existsSync(join(copy, path)))
-  for (const copy of copiesIn(store).filter(isCopy)) deleteIfUnused(copy, new Set())
+  if (fs.existsSync(store) && isOwnFolder(store)) deleteUnusedCopies(store, new Set())
 }
 
 function isOwnFolder(folder: string): boolean {
@@ -169,8 +169,20 @@ function pidNamespace(): string {
 }
 
 function copiesIn(store: string): string[] {
-  const names = fs.readdirSync(store).filter((name) => copyName.test(name))
-  return names.map((name) => join(store, name))
+  return fs
+    .readdirSync(store, { withFileTypes: true })
+    .filter((entry) => entry.isDirectory() && copyName.test(entry.name))
+    .map(({ name }) => join(store, name))
+}
+
+/**
+ * Whether the folder is a copy, also one that is half made or half deleted. In a data folder, the
+ * store's name may be that of a folder with files of the user.
+ */
+function isCopy(folder: string): boolean {
+  const names = fs.readdirSync(folder)
+  const hasMark = COPY_MARKS.some((path) => fs.existsSync(join(folder, path)))
+  return hasMark && names.every((name) => COPY_NAMES.includes(name))
 }
 
 /** @param leaving names of the files in `users` whose process is about to end */
@@ -184,6 +196,7 @@ function deleteIfUnused(copy: string, leaving: ReadonlySet<string>): void {
 }
 
 function deleteWithEndedUsers(copy: string, leaving: ReadonlySet<string>): void {
+  if (!isCopy(copy)) return
   const users = join(copy, 'users')
   const hasFolder = fs.existsSync(users)
   const userFiles = hasFolder ? fs.readdirSync(users).map((user) => join(users, user)) : []
@@ -194,8 +207,11 @@ function deleteWithEndedUsers(copy: string, leaving: ReadonlySet<string>): void 
   if (hasFolder) fs.rmdirSync(users)
   // Move it away first, so that a new copy of the same build can take the name meanwhile.
   const aside = fs.mkdtempSync(`${copy.replace(/-\w{6}$/, '')}-`)
-  fs.renameSync(copy, join(aside, 'deleted'))
-  deleteFolder(aside)
+  try {
+    fs.renameSync(copy, join(aside, 'deleted'))
+  } finally {
+    deleteFolder(aside)
+  }
 }
 
 function deleteFolder(folder: string): void {

@@ -40,6 +40,8 @@ interface UnusedPackage {
 const UPDATED_NAMED_MAX = 3
 /** A slow installation writes its last package this long after its first. */
 const INSTALLATION_MS_MAX = 10 * 60_000
+/** npm creates the folders of one installation within this time. */
+const NPM_FOLDERS_MS_MAX = 2_000
 
 export function logUnusedPackages(log: Pick<Log, 'debug' | 'info' | 'warn'>): void {
   const notice = unusedPackagesNotice()
@@ -130,22 +132,44 @@ function findUnusedPackages(root: string): UnusedPackage[] {
   const direct = new Set(foldersBelow(root))
   const folders = new Set(direct)
   const overrides = overridesAround(root)
-  const installedMs = statSync(dirname(join(root, BUNDLED_VERSIONS_FILE))).mtimeMs
-  const causeOf = (name: string, folder: string): Cause => {
-    if (direct.has(folder) || overrides.has(name)) return 'override'
-    // Files may have the time of their archive or of a shared store. Folders are created anew.
-    return statSync(folder).mtimeMs > installedMs + INSTALLATION_MS_MAX ? 'update' : 'drift'
-  }
-  const unused: UnusedPackage[] = []
+  const differing = new Map<string, Omit<UnusedPackage, 'cause'>>()
   // The loop also visits the folders that it adds.
   for (const folder of folders) {
     const manifest = manifestOf(folder)
     const { name, version: installed } = manifest
     const bundled = versions.get(name)
     if (bundled === undefined) continue
-    if (!bundled.includes(installed))
-      unused.push({ name, installed, bundled, cause: causeOf(name, folder) })
+    if (!bundled.includes(installed)) differing.set(folder, { name, installed, bundled })
     for (const below of foldersBelow(folder, manifest)) folders.add(below)
   }
-  return unused
+  const isLater = laterThanInstallation(
+    root,
+    [...direct].filter((folder) => !differing.has(folder)),
+  )
+  return [...differing].map(([folder, unused]) => {
+    if (direct.has(folder) || overrides.has(unused.name)) return { ...unused, cause: 'override' }
+    return { ...unused, cause: isLater(folder) ? 'update' : 'drift' }
+  })
+}
+
+/**
+ * Returns a test for a package's folder that a later command has written. Files may have the time
+ * of their archive or of a shared store, but folders are created anew.
+ * @param pinned folders of packages that came with the installation, and that no update replaces
+ */
+function laterThanInstallation(
+  root: string,
+  pinned: readonly string[],
+): (folder: string) => boolean {
+  const bundle = statSync(dirname(join(root, BUNDLED_VERSIONS_FILE)))
+  const [project = root] = root.split('/node_modules/')
+  // npm creates all folders before it fills any. Other installers do so as the packages arrive.
+  const isOfNpm = existsSync(join(project, 'node_modules/.package-lock.json'))
+  const createdMs = Math.max(...[root, ...pinned].map((folder) => statSync(folder).birthtimeMs))
+  return (folder) => {
+    const { mtimeMs, birthtimeMs } = statSync(folder)
+    // A copy of the whole project has new birth times, and may keep the old times of change.
+    const isCreatedLater = Math.min(birthtimeMs, mtimeMs) > createdMs + NPM_FOLDERS_MS_MAX
+    return (isOfNpm && isCreatedLater) || mtimeMs > bundle.mtimeMs + INSTALLATION_MS_MAX
+  }
 }

@@ -178,3 +178,23 @@ it('clears a former store of unused copies, and of nothing else', () => {
   clearFormerStore(join(folder, 'store'))
   expect([unused, used, foreign].map((path) => fs.existsSync(path))).toEqual([false, true, true])
 })
+
+it("leaves the user's files alone whose names look like those of copies", () => {
+  const own = ['2027010412000000/notes.txt', '0123456789abcdef-stable/dist/app.js', 'b'.repeat(16)]
+  const paths = own.map((path) => join(folder, 'store', path))
+  for (const path of own) write(`../store/${path}`, 'mine')
+  for (const name of fs.readdirSync(join(folder, 'store')))
+    fs.utimesSync(join(folder, 'store', name), 0, 0)
+  holdUntilExit().exit()
+  expect(paths.filter((path) => !fs.existsSync(path))).toEqual([])
+})
+
+it('deletes what an interrupted deletion has left', () => {
+  const copy = hold()
+  fs.rmSync(join(copy, 'users'), { recursive: true })
+  const aside = join(folder, 'store', '0123456789abcdef-aaaaaa')
+  fs.mkdirSync(join(aside, 'deleted'), { recursive: true })
+  for (const path of [copy, aside]) fs.utimesSync(path, 0, 0)
+  write(MAIN, 'second')
+  expect(fs.readdirSync(dirname(hold()))).toHaveLength(1)
+})
