@@ -78,7 +78,7 @@ function nodeFindings(
       : warn(
           'versions',
           `the node runs version ${running}, but this command is version ${version}`,
-          'Restart the node: rdb restart',
+          'Restart the node: rdb restart. If it runs from another installation, run rdb stop first.',
         ),
     quorum.hasQuorum
       ? ok(

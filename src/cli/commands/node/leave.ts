@@ -26,7 +26,7 @@ const notes = `A primary with failover=auto first hands its writes to a follower
 
 export function configureStop(command: Command, context: CliContext): void {
   stopCommand(command, context, {
-    notes: `${notes} The command returns when the process has ended.\nrdb leave and rdb db:measure:stop are other names for it.`,
+    notes: `${notes} The command returns when the node has released its data folder.\nrdb leave and rdb db:measure:stop are other names for it.`,
     examples: ['rdb stop', 'rdb stop --node paris-a', 'rdb stop --timeout 2m --json'],
   })
 }
@@ -69,7 +69,7 @@ export function addTimeoutOption(command: Command): Command {
 }
 
 /**
- * Resolves when the process of the node has ended.
+ * Resolves when the node has released its data folder.
  * @throws MeshError ERR_NO_NODE, ERR_LEAVE_TIMEOUT
  */
 export async function stopNode(
