@@ -27,8 +27,8 @@ const SECRET_NAME = new RegExp(`(?:${NAMES}|^identified)$`, 'i')
 const KEY_NAME = /key(?:_id)?$/i
 const PASSWORD_NAME = /pass(?:word|wd|phrase)/i
 const SECRET_FUNCTION = new RegExp(`(?:${FUNCTIONS})$`, 'i')
-/** A string that names a setting or a header, as in `set_config('app.password', …)`. */
-const NAMING_STRING = new RegExp(`^'[\\w.-]{0,64}(?:${NAMES}|${HTTP_NAMES})'$`, 'i')
+/** A string that names a setting, a header or a path in JSON: `set_config('app.password', …)`. */
+const NAMING_STRING = new RegExp(`^'[\\w.,{-]{0,64}(?:${NAMES}|${HTTP_NAMES})\\}?'$`, 'i')
 /** Text within a literal that a secret follows: `password=`, `"token": ` or SQL's `PASSWORD '`. */
 const BEFORE_INNER_SECRET = new RegExp(
   String.raw`(?:${NAMES}|${HTTP_NAMES})(?:["'\\]{0,3}\s*(?::=|=>|[=:]|%3D)\s*|\s+\w+(?:\(\d+\))?\s*:=\s*|` +
@@ -46,7 +46,9 @@ const QUERY_WORDS: ReadonlySet<string> = new Set(
   'SELECT INSERT UPDATE DELETE MERGE FROM TABLE VIEW INDEX FUNCTION PROCEDURE POLICY'.split(' '),
 )
 /** Words between a name and its value. */
-const LINK_WORDS: ReadonlySet<string> = new Set('TO BY IS IN NOT LIKE ILIKE DEFAULT'.split(' '))
+const LINK_WORDS: ReadonlySet<string> = new Set(
+  'TO BY IS IN NOT LIKE ILIKE SIMILAR DEFAULT'.split(' '),
+)
 /** Options of DuckDB's CREATE SECRET whose values are no secrets. */
 const PUBLIC_OPTIONS: ReadonlySet<string> = new Set(
   'TYPE PROVIDER SCOPE REGION ENDPOINT URL_STYLE HOST PORT DATABASE USER'.split(' '),

@@ -49,6 +49,8 @@ const SECRETS = [
   `UPDATE users SET password = crypt('hunter2', gen_salt('bf')) WHERE id = 1`,
   `SELECT 1 FROM users WHERE password = "hunter2"`,
   `UPDATE users SET password = text 'hunter2'`,
+  `UPDATE users SET settings = jsonb_set(settings, '{smtp,password}', '"hunter2"')`,
+  `SELECT 1 FROM users WHERE api_key SIMILAR TO 'hunter2'`,
   `UPDATE users SET api_key = character varying 'hunter2'`,
   `SELECT 1 FROM users WHERE settings ->> 'token' = 'hunter2'`,
   `INSERT INTO users (name, password) VALUES ('ann', 'hunter2')`,
