@@ -90,9 +90,7 @@ export function holdsSecret(sql: string): boolean {
  */
 export function maskSecretsOfBoth(sql: string, twin: string): string {
   if (twin === sql || !holdsSecret(twin)) return maskSecrets(sql)
-  const shown = new Set(
-    literalsOf(maskSecrets(twin.slice(0, SCANNED_CHARS_MAX))).map(({ text }) => text),
-  )
+  const shown = new Set(literalsOf(maskSecrets(twin)).map(({ text }) => text))
   const own = maskSecrets(sql)
   const hidden = literalsOf(own).filter(({ text }) => !shown.has(text))
   return replace(

@@ -9,6 +9,8 @@ import { LOGGED_SQL_CHARS_MAX } from '../../query-protocol/wire/types.ts'
 import { maskSecretsOfBoth } from '../../sql/secrets.ts'
 import type { QueryRecord } from './views.ts'
 
+/** A translation can be longer than its statement. Scanning all of it would slow bulk inserts. */
+const TWIN_CHARS_MAX = 4 * LOGGED_SQL_CHARS_MAX
 const STEP_MARK = '/* a step of */ '
 
 export type Caller = Pick<QueryRecord, 'client' | 'credential' | 'application'>
@@ -19,7 +21,8 @@ export type Caller = Pick<QueryRecord, 'client' | 'credential' | 'application'>
  */
 export function recordedSql(sql: string, twin?: string): string {
   const start = sql.slice(0, LOGGED_SQL_CHARS_MAX)
-  return maskSecretsOfBoth(start, twin ?? start).slice(0, LOGGED_SQL_CHARS_MAX)
+  const masked = maskSecretsOfBoth(start, twin?.slice(0, TWIN_CHARS_MAX) ?? start)
+  return masked.slice(0, LOGGED_SQL_CHARS_MAX)
 }
 
 /** Returns the statement as its client has sent it. */
