@@ -78,7 +78,7 @@ function nodeFindings(
       : warn(
           'versions',
           `the node runs version ${running}, but this command is version ${version}`,
-          'Restart the node: rdb restart. If it runs from another installation, run rdb stop first.',
+          'Restart the node: rdb restart. If it runs from another installation, first stop it: rdb stop',
         ),
     quorum.hasQuorum
       ? ok(
