@@ -30,9 +30,10 @@ const copyName = /^[0-9a-f]{16}(-\w{6})?$/
 /** Every build has this file, and every installation writes it anew. */
 const MAIN_FILE = 'dist/bundle/main.js'
 
-/** A copy has only these names at its top, and always one of the marks. */
+/** A folder with any other name at its top is no copy. */
 const COPY_NAMES = ['users', 'package.json', 'dist', 'node_modules', 'deleted']
-const COPY_MARKS = ['users', MAIN_FILE, 'deleted']
+/** A copy has one of these paths from its creation until its deletion. */
+const COPY_MARKS = ['users', 'dist/build.txt', 'deleted/dist']
 
 /** Names of the files in `users` that this module has created. */
 const ownUsers = new Set<string>()
@@ -176,8 +177,8 @@ function copiesIn(store: string): string[] {
 }
 
 /**
- * Whether the folder is a copy, also one that is half made or half deleted. In a data folder, the
- * store's name may be that of a folder with files of the user.
+ * Whether the folder is a copy, also one that is half made or half deleted. A store within a data
+ * folder may also hold folders of the user.
  */
 function isCopy(folder: string): boolean {
   const names = fs.readdirSync(folder)

@@ -180,7 +180,12 @@ it('clears a former store of unused copies, and of nothing else', () => {
 })
 
 it("leaves the user's files alone whose names look like those of copies", () => {
-  const own = ['2027010412000000/notes.txt', '0123456789abcdef-stable/dist/app.js', 'b'.repeat(16)]
+  const own = [
+    '2027010412000000/notes.txt',
+    '2027010412000001/deleted/notes.txt',
+    `0123456789abcdef-stable/${MAIN}`,
+    'b'.repeat(16),
+  ]
   const paths = own.map((path) => join(folder, 'store', path))
   for (const path of own) write(`../store/${path}`, 'mine')
   for (const name of fs.readdirSync(join(folder, 'store')))
@@ -190,10 +195,11 @@ it("leaves the user's files alone whose names look like those of copies", () => 
 })
 
 it('deletes what an interrupted deletion has left', () => {
+  write('dist/build.txt', 'a')
   const copy = hold()
   fs.rmSync(join(copy, 'users'), { recursive: true })
   const aside = join(folder, 'store', '0123456789abcdef-aaaaaa')
-  fs.mkdirSync(join(aside, 'deleted'), { recursive: true })
+  fs.mkdirSync(join(aside, 'deleted/dist'), { recursive: true })
   for (const path of [copy, aside]) fs.utimesSync(path, 0, 0)
   write(MAIN, 'second')
   expect(fs.readdirSync(dirname(hold()))).toHaveLength(1)
