@@ -99,9 +99,14 @@ function describe(packages: readonly UnusedPackage[]): string[] {
   return [...new Set(texts)]
 }
 
+/** Returns the folder of the project that has installed this package. */
+function projectAround(root: string): string {
+  return root.split('/node_modules/')[0] ?? root
+}
+
 /** Returns the names in the overrides of the project that has installed this package. */
 function overridesAround(root: string): Set<string> {
-  const [project = root] = root.split('/node_modules/')
+  const project = projectAround(root)
   // A global installation has no project.
   if (!existsSync(join(project, 'package.json'))) return new Set()
   const { overrides, resolutions, pnpm } = manifestOf(project)
@@ -153,8 +158,8 @@ function findUnusedPackages(root: string): UnusedPackage[] {
 }
 
 /**
- * Returns a test for a package's folder that a later command has written. Files may have the time
- * of their archive or of a shared store, but folders are created anew.
+ * Returns a function that says whether a package's folder was written after the installation. It
+ * looks at folders, because files may keep the time of their archive or of a shared store.
  * @param pinned folders of packages that came with the installation, and that no update replaces
  */
 function laterThanInstallation(
@@ -162,9 +167,8 @@ function laterThanInstallation(
   pinned: readonly string[],
 ): (folder: string) => boolean {
   const bundle = statSync(dirname(join(root, BUNDLED_VERSIONS_FILE)))
-  const [project = root] = root.split('/node_modules/')
   // npm creates all folders before it fills any. Other installers do so as the packages arrive.
-  const isOfNpm = existsSync(join(project, 'node_modules/.package-lock.json'))
+  const isOfNpm = existsSync(join(projectAround(root), 'node_modules/.package-lock.json'))
   const createdMs = Math.max(...[root, ...pinned].map((folder) => statSync(folder).birthtimeMs))
   return (folder) => {
     const { mtimeMs, birthtimeMs } = statSync(folder)
