@@ -107,6 +107,8 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
       const shown = await page.locator('#queries code').allTextContents()
       expect(shown.toReversed().filter((sql) => sql.includes(entry))).toEqual([...sent, last])
       expect(shown.join()).not.toContain('duckdb_')
+      const lookUps = "SELECT bool_and(is_internal) AS all FROM queries WHERE sql ^@ 'PREPARE'"
+      expect((await source.rdb(['db:query', 'reedbase', lookUps])).stdout).toContain('"all":true')
       const response = await fetch(`http://127.0.0.1:${ports.http}/api/v1/statements?database=shop`)
       expect(await response.text()).not.toContain('duckdb_')
     },

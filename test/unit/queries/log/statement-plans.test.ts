@@ -30,8 +30,8 @@ function plansOf(changes: Partial<QueryEngine> = {}, mode: 'full' | 'redacted' =
     clock,
     mode,
   })
-  const ask = (sql: string, record = {}) =>
-    plans.planOf(queryRecord(record), request({ database: 'users', sql }))
+  const ask = (sql: string, record = {}, clientSql?: string) =>
+    plans.planOf(queryRecord(record), request({ database: 'users', sql, clientSql }))
   return { ask, ran, clock }
 }
 
@@ -44,6 +44,12 @@ describe('StatementPlans', () => {
     clock.advance(600_000)
     await ask('SELECT 1')
     expect(ran).toHaveLength(2)
+  })
+
+  it("takes no plan if only the client's text reveals a secret", async () => {
+    const { ask, ran } = plansOf()
+    const plan = await ask("SELECT f('hunter2')", {}, "SELECT password = 'hunter2'")
+    expect([plan.plan, ran]).toEqual([null, []])
   })
 
   it.each([

@@ -92,6 +92,17 @@ describe('the state of the page', () => {
     ).toHaveLength(QUERIES_MAX)
   })
 
+  it("shows a query of the node's own only if it was slow", () => {
+    const own = { ...mesh.query(1000), isInternal: true as const }
+    const state = after(
+      queriesCame([
+        { ...own, id: 1, isSlow: false },
+        { ...own, id: 2, isSlow: true },
+      ]),
+    )
+    expect(state.queries.map(({ query }) => query.id)).toEqual([2])
+  })
+
   it('lists firing alerts first, and critical ones before warnings', () => {
     const state = after(
       alertsCame([
