@@ -227,7 +227,7 @@ class SecretFinder {
 
   /** Masks the value after a string that names a secret: a setting, a header or a key of JSON. */
   #readNamedValue(): void {
-    // A translation puts the setting's value in place of this call.
+    // On DuckDB, `current_setting()` is replaced by its value, which a plan would show.
     if (this.#tokens[this.#at - 3]?.keyword === 'CURRENT_SETTING') this.#found.push(UNSHOWN)
     if (![',', ':', '='].includes(this.#next?.text ?? '')) return
     this.#at++

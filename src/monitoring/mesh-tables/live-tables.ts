@@ -136,7 +136,7 @@ const QUERY_COLUMNS: ReadonlyArray<Column<QueryRecord>> = [
   ['application', 'VARCHAR', ({ application }) => application ?? null],
 ]
 
-/** It comes last in both tables, so that their older columns keep their places. */
+/** Comes last in `queries` and `slow_queries`, so that released columns keep their places. */
 const IS_INTERNAL: Column<QueryRecord> = [
   'is_internal',
   'BOOLEAN',

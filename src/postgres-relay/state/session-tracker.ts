@@ -250,7 +250,7 @@ export class SessionTracker {
   /** Returns the statement that must come before a text that touches `lastValue`, or null. */
   beforeLastval(marks: TextMarks, link: LinkState, mayRun: boolean): string | null {
     const sql = this.lastValue.statementBefore(marks, mayRun)
-    // A value is brought by a temporary sequence, which stays on the connection.
+    // Bringing `lastval()` creates a temporary sequence, which a later reset must remove.
     if (sql !== null && sql !== DROP_LASTVAL) this.#handleTraces(link)
     return sql
   }

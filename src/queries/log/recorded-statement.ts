@@ -9,7 +9,7 @@ import { LOGGED_SQL_CHARS_MAX } from '../../query-protocol/wire/types.ts'
 import { maskSecretsOfBoth } from '../../sql/secrets.ts'
 import type { QueryRecord } from './views.ts'
 
-/** A translation can be longer than its statement. Scanning all of it would slow bulk inserts. */
+/** This much of a statement's other text is searched for secrets. More would slow bulk inserts. */
 const TWIN_CHARS_MAX = 4 * LOGGED_SQL_CHARS_MAX
 const STEP_MARK = '/* a step of */ '
 
@@ -31,8 +31,8 @@ export function recordedClientSql({ sql, clientSql }: QueryTexts): string {
 }
 
 /**
- * Returns the text of a query that the node has made for itself. The client notices a slow one, so
- * that one names the statement which had to wait.
+ * Returns the text of a query that the node has made for itself. A slow one shows the client's
+ * statement instead, because that had to wait for it.
  */
 export function recordedStep({ sql, clientSql }: QueryTexts, isSlow: boolean): string {
   if (!isSlow || clientSql === undefined) return recordedSql(sql, clientSql)

@@ -71,11 +71,11 @@ export interface QueryRequest {
   readonly lockTimeoutMs?: number | undefined
   /** The same object for all queries of one PostgreSQL client. It does not leave the node. */
   readonly connection?: object
-  /** The node asks this for itself, so it is no read of a client. A peer takes it for a step. */
+  /** The node asks this for itself, so it is no read of a client. Peers get it as `isStep`. */
   readonly isOfNode?: true
-  /** The statement of the PostgreSQL client that caused this query. Only the query log reads it. */
+  /** The statement of the PostgreSQL client that caused this query. It is logged, and never run. */
   readonly clientSql?: string | undefined
-  /** The query only prepares or completes `clientSql`. Only the query log reads it. */
+  /** The query only prepares or completes `clientSql`, so the log marks it as internal. */
   readonly isStep?: boolean | undefined
   /** Called when the server finds that the statement writes, although it looks like a read. */
   readonly onWrite?: () => void
