@@ -15,7 +15,7 @@ import { type Question, TABLES } from './text-order-tables.ts'
 
 const USAGE =
   'usage: npm run lab -- text-order [--files FOLDER] [--against RELEASE_OR_BUILT_CHECKOUT]...'
-const RELEASES = ['18325b4b', '314d5bda', '22cec691']
+const RELEASES = ['0.3.0', '0.4.0', '0.5.0']
 const SAMPLES = inCheckout('node_modules/vega-datasets/data')
 const SAMPLE_BYTES_MAX = 2_000_000
 

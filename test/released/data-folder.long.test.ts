@@ -270,14 +270,14 @@ describe('the data folder of 0.2.0, started again as its start.json says', () =>
   })
 })
 
-describe('the data folder of ebb01667, whose node was killed', () => {
+describe('the data folder of 0.2.0-second, whose node was killed', () => {
   const own = '12D3KooWLYJ8yfC5cbNUEdgSPqHN2cWyWBLH8HF9JQ6TwvrLHKG1'
   const token = '8d5db14ab977026b00ea6f53aa856c85ca2e2cf9a73b89fc3a8d2bef12deadff'
   let node: UnpackedFolder
   let status: NodeStatusView
 
   beforeAll(async () => {
-    node = await UnpackedFolder.unpack('ebb01667', '2026-12-26')
+    node = await UnpackedFolder.unpack('0.2.0-second', '2026-12-26')
     const listeners = ['--listen', '--http-listen', '--postgres-listen']
     const freePorts = listeners.flatMap((flag) => [flag, '127.0.0.1:0'])
     await node.rdb('start', '--background', '--name', 'oslo-a', ...freePorts)
@@ -381,12 +381,12 @@ describe('the data folder of ebb01667, whose node was killed', () => {
     ).toEqual([{ count: 30n, cpu_percent: 15.7 }])
   })
 
-  it('has every table and column that queries of ebb01667 name', async () => {
-    await expectTablesOf('ebb01667', node)
+  it('has every table and column that queries of 0.2.0-second name', async () => {
+    await expectTablesOf('0.2.0-second', node)
   })
 })
 
-describe('the data folder of 18325b4b, whose node was killed after a takeover', () => {
+describe('the data folder of 0.3.0, whose node was killed after a takeover', () => {
   const own = '12D3KooWJxA7aRTonD1jt41L73HmYvhJgf4qCzxKiQMRvumzB5yS'
   const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM orders'
   let node: UnpackedFolder
@@ -394,7 +394,7 @@ describe('the data folder of 18325b4b, whose node was killed after a takeover', 
   let status: NodeStatusView
 
   beforeAll(async () => {
-    node = await UnpackedFolder.unpack('18325b4b', '2026-12-27')
+    node = await UnpackedFolder.unpack('0.3.0', '2026-12-27')
     place = await EmptyPlace.open()
     await replaceInFile(join(node.dataDir, 'members.json'), { '/tcp/7680/': `/tcp/${place.port}/` })
     // Kept states are thinned out as they age, so the last one is made a recent one.
@@ -448,12 +448,12 @@ describe('the data folder of 18325b4b, whose node was killed after a takeover', 
     ])
   })
 
-  it('has every table and column that queries of 18325b4b name', async () => {
-    await expectTablesOf('18325b4b', node)
+  it('has every table and column that queries of 0.3.0 name', async () => {
+    await expectTablesOf('0.3.0', node)
   })
 })
 
-describe('the data folder of 314d5bda, whose node was killed after its follower', () => {
+describe('the data folder of 0.4.0, whose node was killed after its follower', () => {
   const own = '12D3KooWN4KJgSX3R4drfkXxx75CA3B4aJaq9zcstipaFooKh8P7'
   const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM orders'
   let node: UnpackedFolder
@@ -462,7 +462,7 @@ describe('the data folder of 314d5bda, whose node was killed after its follower'
   let client: pg.Client
 
   beforeAll(async () => {
-    node = await UnpackedFolder.unpack('314d5bda', '2026-12-29')
+    node = await UnpackedFolder.unpack('0.4.0', '2026-12-29')
     // The follower's record is signed, so its port cannot be replaced by a free one.
     place = await EmptyPlace.open(14_710)
     const freePorts = ['--listen', '--postgres-listen'].flatMap((flag) => [flag, '127.0.0.1:0'])
@@ -542,12 +542,12 @@ describe('the data folder of 314d5bda, whose node was killed after its follower'
     ).toEqual([{ count: 58n, memory_percent: 20.19 }])
   })
 
-  it('has every table and column that queries of 314d5bda name', async () => {
-    await expectTablesOf('314d5bda', node)
+  it('has every table and column that queries of 0.4.0 name', async () => {
+    await expectTablesOf('0.4.0', node)
   })
 })
 
-describe('the data folder and the archive of 22cec691, whose node was killed', () => {
+describe('the data folder and the archive of 0.5.0, whose node was killed', () => {
   const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM orders'
   let node: UnpackedFolder
   let place: EmptyPlace
@@ -555,8 +555,8 @@ describe('the data folder and the archive of 22cec691, whose node was killed', (
   let untouched: string
 
   beforeAll(async () => {
-    node = await UnpackedFolder.unpack('22cec691', '2026-12-31')
-    untouched = await unpackArchive('22cec691', node)
+    node = await UnpackedFolder.unpack('0.5.0', '2026-12-31')
+    untouched = await unpackArchive('0.5.0', node)
     // The witness's record is signed, so its port cannot be replaced by a free one.
     place = await EmptyPlace.open(13_710)
     const freePorts = ['--listen', '--postgres-listen'].flatMap((flag) => [flag, '127.0.0.1:0'])
@@ -606,12 +606,12 @@ describe('the data folder and the archive of 22cec691, whose node was killed', (
     expect(await node.rows(name, totals)).toEqual([expected])
   })
 
-  it('has every table and column that queries of 22cec691 name', async () => {
-    await expectTablesOf('22cec691', node)
+  it('has every table and column that queries of 0.5.0 name', async () => {
+    await expectTablesOf('0.5.0', node)
   })
 })
 
-describe('the data folder and the archive of 5471482e, whose node was killed', () => {
+describe('the data folder and the archive of 0.6.0, whose node was killed', () => {
   const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM orders'
   const baskets = "SELECT schema_name FROM duckdb_tables() WHERE table_name = 'basket'"
   let node: UnpackedFolder
@@ -621,8 +621,8 @@ describe('the data folder and the archive of 5471482e, whose node was killed', (
   const textOf = (name: string): Promise<string> => readFile(join(node.dataDir, name), 'utf8')
 
   beforeAll(async () => {
-    node = await UnpackedFolder.unpack('5471482e', '2027-01-01')
-    untouched = await unpackArchive('5471482e', node)
+    node = await UnpackedFolder.unpack('0.6.0', '2027-01-01')
+    untouched = await unpackArchive('0.6.0', node)
     server = await EmptyPlace.open()
     for (const name of ['reedbase.yaml', 'primaries.json'])
       await replaceInFile(join(node.dataDir, name), { ':12705': `:${server.port}` })
@@ -731,20 +731,20 @@ describe('the data folder and the archive of 5471482e, whose node was killed', (
     expect(await node.rows(name, baskets)).toHaveLength(name === 'newest' ? 1 : 0)
   })
 
-  it('has every table and column that queries of 5471482e name', async () => {
-    await expectTablesOf('5471482e', node)
+  it('has every table and column that queries of 0.6.0 name', async () => {
+    await expectTablesOf('0.6.0', node)
   })
 })
 
-describe('the data folder and the archive of 8058bb09, whose node was killed', () => {
+describe('the data folder and the archive of 0.7.0, whose node was killed', () => {
   const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM orders'
   let node: UnpackedFolder
   let client: pg.Client
   let untouched: string
 
   beforeAll(async () => {
-    node = await UnpackedFolder.unpack('8058bb09', '2027-01-04')
-    untouched = await unpackArchive('8058bb09', node)
+    node = await UnpackedFolder.unpack('0.7.0', '2027-01-04')
+    untouched = await unpackArchive('0.7.0', node)
     await replaceInFile(join(node.dataDir, 'start.json'), { ':22800': ':0', ':22802': ':0' })
     await node.rdb('db:measure:restart')
     const status = (await node.json('status')) as NodeStatusView
@@ -868,7 +868,7 @@ describe('the data folder and the archive of 8058bb09, whose node was killed', (
     expect(await node.rows(name, totals)).toEqual([expected])
   })
 
-  it('has every table and column that queries of 8058bb09 name', async () => {
-    await expectTablesOf('8058bb09', node)
+  it('has every table and column that queries of 0.7.0 name', async () => {
+    await expectTablesOf('0.7.0', node)
   })
 })

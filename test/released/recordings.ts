@@ -6,12 +6,12 @@ import type { NodeSettings } from '../../src/index.ts'
 /** The commit of each version that has a folder beside this file. */
 export const RELEASED_COMMITS: Readonly<Record<string, string>> = {
   '0.2.0': '240a9c54505e6eb2c9ce9fe4f37f95a254bd7073',
-  ebb01667: 'ebb01667636079957f4bacc0f9c53a00ba4882a9',
-  '18325b4b': '18325b4be9cb210ea02f43e41dacec20a5809acc',
-  '314d5bda': '314d5bdab1886349dcf16d1d5a9d869009f40dc5',
-  '22cec691': '22cec691b72f9577e5bf51bb721158f4481ad4c0',
-  '5471482e': '5471482ecbd26acaf1e390c28693a4c3f20769d9',
-  '8058bb09': '8058bb09f9e3b60df2d346225d1c6f6fbac23671',
+  '0.2.0-second': 'ebb01667636079957f4bacc0f9c53a00ba4882a9',
+  '0.3.0': '18325b4be9cb210ea02f43e41dacec20a5809acc',
+  '0.4.0': '314d5bdab1886349dcf16d1d5a9d869009f40dc5',
+  '0.5.0': '22cec691b72f9577e5bf51bb721158f4481ad4c0',
+  '0.6.0': '5471482ecbd26acaf1e390c28693a4c3f20769d9',
+  '0.7.0': '8058bb09f9e3b60df2d346225d1c6f6fbac23671',
 }
 export const RELEASED_VERSIONS = Object.keys(RELEASED_COMMITS)
 

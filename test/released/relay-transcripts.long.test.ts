@@ -10,7 +10,7 @@ import { TestMesh, until } from '../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../support/processes/postgres.ts'
 import { RawClient } from '../support/processes/relay-server.ts'
 
-const RECORDED = new URL('5471482e/relay-transcripts.json', import.meta.url)
+const RECORDED = new URL('0.6.0/relay-transcripts.json', import.meta.url)
 const checkout = process.env['RECORD_FROM']
 const SCHEMA = `CREATE TABLE notes (id int);
 CREATE VIEW t AS SELECT count(*), coalesce(current_setting('app.tenant', true), '') AS tenant FROM notes;

@@ -1,4 +1,4 @@
-/** The types of 8058bb09, from `dist/bundle/index.d.ts` of that version. compatibility.ts compares today's with them. */
+/** The types of 0.7.0, from `dist/bundle/index.d.ts` of that version. compatibility.ts compares today's with them. */
 type Priority = 'critical' | 'high' | 'normal' | 'low'
 interface MessageOptions {
   readonly priority?: Priority

@@ -1,6 +1,6 @@
-/** Every setting of 22cec691, with a value other than its default: those of 314d5bda, and more. */
+/** Every setting of 0.5.0, with a value other than its default: those of 0.4.0, and more. */
 import type { NodeSettings } from 'reedbase-mesh'
-import * as earlier from '../314d5bda/settings.ts'
+import * as earlier from '../0.4.0/settings.ts'
 import type { SettingName } from '../recordings.ts'
 
 export const SETTINGS: NodeSettings = {

@@ -1,4 +1,4 @@
-/** Every name that 22cec691 exports. The type checker refuses this file when one is missing. */
+/** Every name that 0.4.0 exports. The type checker refuses this file when one is missing. */
 export {
   connect,
   createNode,

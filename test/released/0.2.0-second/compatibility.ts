@@ -1,6 +1,6 @@
 /**
- * Compares today's types with those of 314d5bda. The type checker refuses this file when a program that
- * was written against 314d5bda would not compile.
+ * Compares today's types with those of 0.2.0-second. The type checker refuses this file when a program that
+ * was written against 0.2.0-second would not compile.
  */
 import type * as today from 'reedbase-mesh'
 import type * as released from './types.ts'
@@ -48,10 +48,6 @@ export type Written = [
   Fits<released.MessageHandler, today.MessageHandler>,
   Fits<released.LeaseOptions, today.LeaseOptions>,
   Fits<released.TableSettings, today.TableSettings>,
-  Fits<released.JsonOptions, today.JsonOptions>,
-  Fits<released.FollowOptions, today.FollowOptions>,
-  Fits<released.FollowedDatabaseSettings, today.FollowedDatabaseSettings>,
-  Fits<released.PreparedTransactions, today.PreparedTransactions>,
 ]
 export type FieldsWritten = [
   Knows<released.ConnectOptions, Required<today.ConnectOptions>>,
@@ -78,9 +74,6 @@ export type FieldsWritten = [
   Knows<released.RequestOptions, Required<today.RequestOptions>>,
   Knows<released.LeaseOptions, Required<today.LeaseOptions>>,
   Knows<released.TableSettings, Required<today.TableSettings>>,
-  Knows<released.JsonOptions, Required<today.JsonOptions>>,
-  Knows<released.FollowOptions, Required<today.FollowOptions>>,
-  Knows<released.FollowedDatabaseSettings, Required<today.FollowedDatabaseSettings>>,
 ]
 
 /** Today's mesh gives these, and programs read them. */
@@ -128,11 +121,6 @@ export type Read = [
   Fits<today.InvitationView, released.InvitationView>,
   Fits<today.JoinView, released.JoinView>,
   Fits<today.MeshNode, released.MeshNode>,
-  Fits<today.CandidatePrice, released.CandidatePrice>,
-  Fits<today.RoutePrice, released.RoutePrice>,
-  Fits<today.FailoverEventView, released.FailoverEventView>,
-  Fits<today.FailoverPart, released.FailoverPart>,
-  Fits<today.QueryWarning, released.QueryWarning>,
 ]
 
 export type Called = [
@@ -141,6 +129,5 @@ export type Called = [
   Fits<typeof today.createRowsResult, typeof released.createRowsResult>,
   Fits<typeof today.createScoringStrategy, typeof released.createScoringStrategy>,
   Fits<typeof today.typed, typeof released.typed>,
-  Fits<typeof today.toJson, typeof released.toJson>,
   Fits<typeof today.ERRORS, typeof released.ERRORS>,
 ]

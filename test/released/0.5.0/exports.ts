@@ -1,4 +1,4 @@
-/** Every name that 8058bb09 exports. The type checker refuses this file when one is missing. */
+/** Every name that 0.5.0 exports. The type checker refuses this file when one is missing. */
 export {
   connect,
   createNode,
@@ -11,7 +11,6 @@ export {
 } from 'reedbase-mesh'
 export type {
   Access,
-  AnswerEstimate,
   ApplicationCounter,
   ApplicationGauge,
   ApplicationHistogram,
@@ -44,7 +43,6 @@ export type {
   FailoverPart,
   FollowedDatabaseSettings,
   FollowOptions,
-  ForceLeaveView,
   HistogramSettings,
   InvitationView,
   IsolationLevel,
@@ -94,9 +92,6 @@ export type {
   ResultColumn,
   ResultFormat,
   ResultValue,
-  RollingRestartOptions,
-  RollingRestarts,
-  RollingRestartView,
   RoutePrice,
   RouteReport,
   RouteWishes,

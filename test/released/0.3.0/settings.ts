@@ -1,6 +1,6 @@
-/** Every setting of 18325b4b, with a value other than its default: those of ebb01667, and more. */
+/** Every setting of 0.3.0, with a value other than its default: those of 0.2.0-second, and more. */
 import type { NodeSettings } from 'reedbase-mesh'
-import * as earlier from '../ebb01667/settings.ts'
+import * as earlier from '../0.2.0-second/settings.ts'
 import type { SettingName } from '../recordings.ts'
 
 export const SETTINGS: NodeSettings = {

@@ -1,18 +1,18 @@
-/** The types of 18325b4b, from `dist/index.d.ts` of that version. compatibility.ts compares today's with them. */
-export type Priority = 'critical' | 'high' | 'normal' | 'low'
-export interface MessageOptions {
+/** The types of 0.4.0, from `dist/bundle/index.d.ts` of that version. compatibility.ts compares today's with them. */
+type Priority = 'critical' | 'high' | 'normal' | 'low'
+interface MessageOptions {
   readonly priority?: Priority
   readonly signal?: AbortSignal
 }
-export interface RequestOptions extends MessageOptions {
+interface RequestOptions extends MessageOptions {
   readonly timeoutMs?: number
 }
-export interface BroadcastResult {
+interface BroadcastResult {
   readonly peerId: string
   readonly name: string
   readonly error: Error | null
 }
-export interface ReceivedMessage<Body = unknown> {
+interface ReceivedMessage<Body = unknown> {
   readonly type: string
   readonly body: Body
   readonly from: {
@@ -23,8 +23,8 @@ export interface ReceivedMessage<Body = unknown> {
   readonly isRequest?: boolean
   readonly signal: AbortSignal
 }
-export type MessageHandler<Body = unknown> = (message: ReceivedMessage<Body>) => unknown
-export interface Messages {
+type MessageHandler<Body = unknown> = (message: ReceivedMessage<Body>) => unknown
+interface Messages {
   send(to: string, type: string, body?: unknown, options?: MessageOptions): Promise<void>
   request<Reply = unknown>(
     to: string,
@@ -34,13 +34,13 @@ export interface Messages {
   ): Promise<Reply>
   broadcast(type: string, body?: unknown, options?: MessageOptions): Promise<BroadcastResult[]>
 }
-export interface ClientMessages extends Messages {
+interface ClientMessages extends Messages {
   handle<Body = unknown>(type: string, handler: MessageHandler<Body>): Promise<() => Promise<void>>
 }
-export interface NodeMessages extends Messages {
+interface NodeMessages extends Messages {
   handle<Body = unknown>(type: string, handler: MessageHandler<Body>): () => void
 }
-export type PlainValue =
+type PlainValue =
   | null
   | boolean
   | number
@@ -51,7 +51,7 @@ export type PlainValue =
   | {
       readonly [field: string]: PlainValue
     }
-export type QueryValue =
+type QueryValue =
   | null
   | boolean
   | number
@@ -64,7 +64,7 @@ export type QueryValue =
   | {
       readonly [field: string]: QueryValue
     }
-export declare class TypedValue {
+declare class TypedValue {
   readonly type: string
   readonly value: PlainValue
   constructor(type: string, value: PlainValue)
@@ -74,7 +74,7 @@ interface ClusterMembership {
   readonly id: string
   readonly group: number
 }
-export type Random = () => number
+type Random = () => number
 type Labels = Readonly<Record<string, string>>
 interface Prices {
   readonly perGb: number | null
@@ -84,7 +84,7 @@ interface Prices {
   }>
   readonly perSecond: number | null
 }
-export type MemberState = 'joining' | 'alive' | 'suspect' | 'failed' | 'left'
+type MemberState = 'joining' | 'alive' | 'suspect' | 'failed' | 'left'
 interface DatabaseOffer {
   readonly name: string
   readonly role: 'primary' | 'replica'
@@ -133,7 +133,7 @@ interface LoadDigest {
 }
 type PathFinding =
   'unknown' | 'direct' | 'inbound-only' | 'indirect-only' | 'stream-only' | 'none' | Later
-export type MemberEventType =
+type MemberEventType =
   | 'member-joined'
   | 'member-updated'
   | 'member-suspected'
@@ -181,7 +181,7 @@ type PassedOver =
   | 'forbidden'
   | 'pinned-elsewhere'
   | Later
-export interface CandidateExplanation {
+interface CandidateExplanation {
   readonly peerId: string
   readonly name: string
   readonly latencyMs: number | null
@@ -192,24 +192,24 @@ export interface CandidateExplanation {
   readonly verdict: 'chosen' | 'fallback' | PassedOver
   readonly price?: CandidatePrice
 }
-export interface CandidatePrice {
+interface CandidatePrice {
   readonly perGb: number | null
   readonly perSecond: number | null
   readonly expectedCost: number
 }
-export interface RoutePrice {
+interface RoutePrice {
   readonly expectedCost: number
   readonly expectedSaving: number
 }
 declare const CONSISTENCIES: readonly ['strong', 'node', 'eventual']
 type Consistency = (typeof CONSISTENCIES)[number]
-export interface FailedAttempt {
+interface FailedAttempt {
   readonly peerId: string
   readonly name: string
   readonly code: string
   readonly message: string
 }
-export interface RouteReport {
+interface RouteReport {
   readonly decision: 'local' | 'forward' | 'local-overloaded'
   readonly executedBy: {
     readonly peerId: string
@@ -222,18 +222,19 @@ export interface RouteReport {
   readonly candidates: readonly CandidateExplanation[]
   readonly decisionUs: number
   readonly price?: RoutePrice
+  readonly transport?: 'tls' | 'libp2p'
 }
-export interface QueryTrailer {
+interface QueryTrailer {
   readonly rows: number
   readonly engineMs: number
   readonly load: LoadDigest | null
   readonly position?: string
 }
-export interface ResultColumn {
+interface ResultColumn {
   readonly name: string
   readonly type: string
 }
-export type ResultValue =
+type ResultValue =
   | null
   | boolean
   | number
@@ -244,11 +245,11 @@ export type ResultValue =
   | {
       readonly [field: string]: ResultValue
     }
-export interface ResultBatch {
+interface ResultBatch {
   readonly rowCount: number
   value(rowIndex: number, columnIndex: number): ResultValue
 }
-export interface ErrorEntry {
+interface ErrorEntry {
   readonly when: string
   readonly stateChanged: 'no' | 'unknown'
   readonly retry: 'no' | 'safe' | 'unsafe'
@@ -343,7 +344,7 @@ export declare const ERRORS: {
   ERR_OUTPUT: ErrorEntry
   ERR_INTERNAL: ErrorEntry
 }
-export type ErrorCode = keyof typeof ERRORS
+type ErrorCode = keyof typeof ERRORS
 interface MeshErrorInit {
   readonly nextStep?: string
   readonly details?: Readonly<Record<string, string | number | boolean | null>>
@@ -357,7 +358,7 @@ export declare class MeshError extends Error {
   constructor(code: ErrorCode, message: string, init?: MeshErrorInit)
   get exitCode(): number
 }
-export interface QueryWarning {
+interface QueryWarning {
   readonly table: string | null
   readonly kind: string
   readonly message: string
@@ -367,7 +368,7 @@ export interface QueryWarning {
   readonly column: string | null
   readonly count?: number
 }
-export interface ConnectOptions {
+interface ConnectOptions {
   readonly dataDir?: string
   readonly node?: string | readonly string[]
   readonly keyringDir?: string
@@ -375,7 +376,7 @@ export interface ConnectOptions {
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
 }
-export interface QueryOptions {
+interface QueryOptions {
   readonly database?: string
   readonly parameters?: readonly QueryValue[]
   readonly priority?: Priority
@@ -387,7 +388,7 @@ export interface QueryOptions {
   readonly explain?: boolean
   readonly strict?: boolean
 }
-export interface RouteWishes {
+interface RouteWishes {
   readonly localOnly?: boolean
   readonly preferRemote?: boolean
   readonly zone?: string
@@ -398,7 +399,7 @@ export interface RouteWishes {
   readonly withinMs?: number
   readonly cheapest?: boolean
 }
-export interface QueryResult extends AsyncIterable<ResultBatch> {
+interface QueryResult extends AsyncIterable<ResultBatch> {
   readonly columns: readonly ResultColumn[]
   readonly route: RouteReport | null
   readonly warnings: readonly QueryWarning[]
@@ -407,7 +408,7 @@ export interface QueryResult extends AsyncIterable<ResultBatch> {
   arrowStream(): AsyncIterable<Uint8Array>
   trailer(): QueryTrailer | null
 }
-export interface Client {
+interface Client {
   query(sql: string, options?: QueryOptions): Promise<QueryResult>
   transaction<T>(
     database: string | readonly string[],
@@ -417,8 +418,8 @@ export interface Client {
   readonly messages: ClientMessages
   close(): Promise<void>
 }
-export type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable'
-export interface TransactionOptions {
+type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable'
+interface TransactionOptions {
   readonly readOnly?: boolean
   readonly isolation?: IsolationLevel
   readonly timeoutMs?: number
@@ -429,18 +430,18 @@ export interface TransactionOptions {
   readonly explain?: boolean
   readonly strict?: boolean
 }
-export interface TransactionQueryOptions {
+interface TransactionQueryOptions {
   readonly database?: string
   readonly parameters?: readonly QueryValue[]
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
 }
-export interface Transaction {
+interface Transaction {
   readonly route: RouteReport | null
   query(sql: string, options?: TransactionQueryOptions): Promise<QueryResult>
 }
 export declare function connect(options?: ConnectOptions): Promise<Client>
-export interface JsonOptions {
+interface JsonOptions {
   readonly bigint?: 'number' | 'string'
 }
 export declare function toJson(value: unknown, { bigint }?: JsonOptions): string
@@ -479,7 +480,7 @@ declare const ROUTING_OPTIONS: {
   probeShare: OptionRange
   hotQuantile: OptionRange
 }
-export type RoutingOptions = {
+type RoutingOptions = {
   readonly [Name in keyof typeof ROUTING_OPTIONS]: number
 }
 interface LatencySummary {
@@ -504,11 +505,11 @@ interface ExpectedLoad {
 interface ReportedForecast extends ExpectedLoad {
   readonly overloaded: boolean
 }
-export interface Site {
+interface Site {
   readonly datacenter: string
   readonly rack: string
 }
-export interface PeerFeedback {
+interface PeerFeedback {
   readonly peakEwmaMs: number | null
   readonly probe: {
     readonly inFlight: number
@@ -518,7 +519,7 @@ export interface PeerFeedback {
   readonly ejectedForMs: number
   readonly warmth: number
 }
-export interface PeerView {
+interface PeerView {
   readonly peerId: string
   readonly name: string
   readonly site: Site
@@ -597,17 +598,17 @@ type RefusalCode =
   | 'ERR_NOT_PRIMARY'
   | 'ERR_TOO_STALE'
   | 'ERR_FORBIDDEN'
-export interface RankContext {
+interface RankContext {
   readonly options: RoutingOptions
   readonly random: Random
   readonly nowMs: number
   readonly site: Site
   readonly places: number
 }
-export interface Ranking {
+interface Ranking {
   readonly order: readonly number[]
 }
-export interface RoutingStrategy {
+interface RoutingStrategy {
   readonly name: string
   readonly isStateless?: boolean
   readonly usesProbes?: boolean
@@ -617,7 +618,7 @@ export interface RoutingStrategy {
   ): ArrayLike<number>
   rank(candidates: readonly PeerView[], context: RankContext): Ranking
 }
-export type StrategyFactory = (random?: Random) => RoutingStrategy
+type StrategyFactory = (random?: Random) => RoutingStrategy
 type AlertSeverity = 'warning' | 'critical'
 declare const SPECS: {
   readonly cpu: {
@@ -648,7 +649,7 @@ declare const SPECS: {
     readonly marginRatio: 0.1
     readonly forMs: number
     readonly title: 'Share of queries that are forwarded'
-    readonly remedy: 'Most queries run on other nodes, because this one lacks CPU or a copy of the data. rdb db:explain-route shows why.'
+    readonly remedy: 'Most queries run on other nodes, because this one is overloaded or its copy is unfit. See which: rdb status.'
   }
   readonly peerLatency: {
     readonly scope: 'node'
@@ -658,7 +659,7 @@ declare const SPECS: {
     readonly marginRatio: 0.1
     readonly forMs: number
     readonly title: 'Round trip (p99)'
-    readonly remedy: 'Check the network to that node with rdb db:latency and rdb reachability --mesh.'
+    readonly remedy: 'Check the network to that node: rdb reachability --mesh.'
   }
   readonly decisionTime: {
     readonly scope: 'node'
@@ -678,7 +679,7 @@ declare const SPECS: {
     readonly marginRatio: 0.1
     readonly forMs: number
     readonly title: 'Failed measurements'
-    readonly remedy: 'Pings and datagrams go unanswered. rdb reachability shows to which nodes; rdb doctor checks this host.'
+    readonly remedy: 'Pings and datagrams go unanswered. See to which nodes: rdb reachability. Check this host: rdb doctor.'
   }
   readonly quorum: {
     readonly scope: 'mesh'
@@ -688,7 +689,7 @@ declare const SPECS: {
     readonly marginRatio: 0
     readonly forMs: 0
     readonly title: 'Quorum lost'
-    readonly remedy: 'Too few members are reachable. Bring them back, or remove those that are gone for good with rdb members:force-leave.'
+    readonly remedy: 'Too few members are reachable. See which are missing: rdb members.'
   }
   readonly partition: {
     readonly scope: 'mesh'
@@ -728,7 +729,7 @@ declare const SPECS: {
     readonly marginRatio: 0
     readonly forMs: 0
     readonly title: 'Second primary'
-    readonly remedy: 'rdb doctor says what to do. Until then, programs may write to the wrong one.'
+    readonly remedy: 'Programs may write to the wrong one. See what to do: rdb doctor.'
   }
   readonly copies: {
     readonly scope: 'mesh'
@@ -738,13 +739,13 @@ declare const SPECS: {
     readonly marginRatio: 0
     readonly forMs: number
     readonly title: 'Difference between the copies'
-    readonly remedy: 'Run rdb db:tables with the name of the database on each of these nodes to see what they have, and copy the right data to the others.'
+    readonly remedy: 'Copy the right data to the other nodes.'
   }
   readonly memberFailed: {
     readonly title: 'Failed member'
     readonly fired: (node: string) => string
     readonly resolved: (node: string) => string
-    readonly remedy: 'Look at its host and its log, and start it again. If it is gone for good, remove it with rdb members:force-leave.'
+    readonly remedy: 'It answers again, and is readmitted when its probation ends.'
     readonly scope: 'mesh'
     readonly severity: 'critical'
     readonly unit: 'state'
@@ -756,7 +757,7 @@ declare const SPECS: {
     readonly title: 'No ready copy'
     readonly fired: (database: string) => string
     readonly resolved: (database: string) => string
-    readonly remedy: 'Start one of its nodes again, or serve a copy on another one with rdb db:register.'
+    readonly remedy: 'Start one of its nodes again, or serve a copy on another one.'
     readonly scope: 'mesh'
     readonly severity: 'critical'
     readonly unit: 'state'
@@ -792,13 +793,61 @@ declare const SPECS: {
     readonly title: 'No agreement'
     readonly fired: () => string
     readonly resolved: () => string
-    readonly remedy: 'Leases end and shared settings cannot change; queries go on. Start the voters or etcd servers that rdb coordination:status shows as down.'
+    readonly remedy: 'See which voters or etcd servers are down: rdb coordination:status.'
     readonly scope: 'mesh'
     readonly severity: 'critical'
     readonly unit: 'state'
     readonly above: 0
     readonly marginRatio: 0
     readonly forMs: 10000
+  }
+  readonly leasesRefused: {
+    readonly scope: 'node'
+    readonly title: 'Refused leases'
+    readonly fired: () => string
+    readonly resolved: () => string
+    readonly remedy: 'Raise the fencing tokens, which is safe at any time: rdb coordination:raise-tokens.'
+    readonly severity: 'critical'
+    readonly unit: 'state'
+    readonly above: 0
+    readonly marginRatio: 0
+    readonly forMs: 10000
+  }
+  readonly writesRefused: {
+    readonly scope: 'node'
+    readonly title: 'Refused writes'
+    readonly fired: (database: string) => string
+    readonly resolved: (database: string) => string
+    readonly remedy: 'See why on its node: rdb doctor.'
+    readonly severity: 'critical'
+    readonly unit: 'state'
+    readonly above: 0
+    readonly marginRatio: 0
+    readonly forMs: 10000
+  }
+  readonly voterDown: {
+    readonly scope: 'mesh'
+    readonly forMs: number
+    readonly title: 'Missing voter'
+    readonly fired: (node: string) => string
+    readonly resolved: (node: string) => string
+    readonly remedy: 'Free or repair its disk. It then votes again by itself.'
+    readonly severity: 'warning'
+    readonly unit: 'state'
+    readonly above: 0
+    readonly marginRatio: 0
+  }
+  readonly memberStopped: {
+    readonly scope: 'mesh'
+    readonly forMs: number
+    readonly title: 'Stopped member'
+    readonly fired: (node: string) => string
+    readonly resolved: (node: string) => string
+    readonly remedy: 'Start it again, or remove it if it is gone for good.'
+    readonly severity: 'warning'
+    readonly unit: 'state'
+    readonly above: 0
+    readonly marginRatio: 0
   }
   readonly coordinationGroups: {
     readonly title: 'Several coordination groups'
@@ -834,7 +883,7 @@ declare const SPECS: {
     readonly title: 'Stuck follower'
     readonly fired: (database: string) => string
     readonly resolved: (database: string) => string
-    readonly remedy: 'rdb db:nodes shows all copies.'
+    readonly remedy: 'See why on its node: rdb doctor.'
   }
   readonly followerLag: {
     readonly scope: 'node'
@@ -852,7 +901,7 @@ declare const SPECS: {
     readonly title: 'Transaction in doubt'
     readonly fired: (database: string) => string
     readonly resolved: (database: string) => string
-    readonly remedy: 'It keeps its locks. rdb transactions shows them, and what it waits for.'
+    readonly remedy: 'It keeps its locks. See what it waits for: rdb transactions.'
     readonly severity: 'critical'
     readonly unit: 'state'
     readonly above: 0
@@ -862,7 +911,7 @@ declare const SPECS: {
     readonly title: 'No successor'
     readonly fired: (database: string) => string
     readonly resolved: (database: string) => string
-    readonly remedy: 'Start the followers and voters that rdb db:nodes and coordination:status show as down.'
+    readonly remedy: 'A takeover needs a follower and three voters. See which nodes to start or add: rdb members.'
     readonly scope: 'node'
     readonly severity: 'warning'
     readonly forMs: 60000
@@ -874,7 +923,7 @@ declare const SPECS: {
     readonly title: 'Refused takeover'
     readonly fired: (database: string) => string
     readonly resolved: (database: string) => string
-    readonly remedy: 'rdb coordination:status shows the voters, and rdb coordination:init founds a group.'
+    readonly remedy: 'A takeover needs three voters. See which nodes to start or add: rdb coordination:status.'
     readonly scope: 'node'
     readonly severity: 'warning'
     readonly forMs: 60000
@@ -1059,7 +1108,7 @@ declare const STRATEGY_NAMES: readonly [
   'probe-pool',
 ]
 type StrategyName = (typeof STRATEGY_NAMES)[number]
-export interface TableSettings {
+interface TableSettings {
   readonly encoding?: string
   readonly delimiter?: string
   readonly quote?: '"' | "'" | 'none'
@@ -1106,32 +1155,32 @@ interface TableReport {
 }
 type TableDigest = Pick<TableReport, 'name' | 'digest'>
 declare const RESULT_FORMATS: readonly ['arrow', 'columns', 'raw', 'postgres']
-export type ResultFormat = (typeof RESULT_FORMATS)[number]
-export interface EngineBatch {
+type ResultFormat = (typeof RESULT_FORMATS)[number]
+interface EngineBatch {
   readonly bytes: Uint8Array
   readonly rows: number
   readonly rawBytes?: number
 }
-export interface EngineResult {
+interface EngineResult {
   readonly format: ResultFormat
   readonly header: Uint8Array
   readonly warnings?: readonly QueryWarning[] | undefined
   readonly batches: AsyncIterable<EngineBatch>
   position?(): string | null
 }
-type Credential$1 = 'user' | 'token' | 'peer'
+type Credential = 'user' | 'token' | 'peer'
 interface ClientRights {
   readonly client: string
-  readonly credential?: Credential$1
+  readonly credential?: Credential
   readonly application?: string
   readonly databases: Allowed
   readonly writes: boolean
   readonly monitors?: boolean
 }
-export type DatabaseRole = 'primary' | 'replica'
-export type EngineKind = string
-export type Access = 'read' | 'write'
-export interface EngineRequest {
+type DatabaseRole = 'primary' | 'replica'
+type EngineKind = string
+type Access = 'read' | 'write'
+interface EngineRequest {
   readonly sql: string
   readonly parameters: readonly QueryValue[]
   readonly signal: AbortSignal
@@ -1140,6 +1189,7 @@ export interface EngineRequest {
   readonly timeZone?: string | undefined
   readonly isWrite?: boolean
   readonly dividesIntegers?: boolean | undefined
+  readonly isReadOnly?: boolean | undefined
   readonly wantsPosition?: boolean
   readonly reader?: ClientRights | undefined
   readonly isOwn?: boolean
@@ -1151,6 +1201,7 @@ interface PrimaryState {
     readonly system: string
     readonly timeline: number
   } | null
+  readonly writers?: readonly string[]
   readonly isUp: boolean
 }
 interface AskedPosition {
@@ -1163,9 +1214,9 @@ interface FailoverServer {
   stalenessMs(): number | null
   position(): Promise<string | null>
   handlePrimary(state: PrimaryState): void
-  followPosition(ask: () => Promise<AskedPosition | null>): void
+  followPosition(ask: (peerId?: string) => Promise<AskedPosition | null>): void
 }
-export interface QueryEngine {
+interface QueryEngine {
   readonly failover?: FailoverServer | undefined
   readonly database: string
   readonly kind: EngineKind
@@ -1182,7 +1233,15 @@ export interface QueryEngine {
   onChange?(listener: () => void): () => void
   lagMs?(): number | null
   dataVersion?(): Promise<string | null>
-  readonly awaitPosition?: ((position: string, signal: AbortSignal) => Promise<string>) | undefined
+  readonly awaitPosition?:
+    | ((
+        position: string,
+        signal: AbortSignal,
+        read?: Pick<EngineRequest, 'sql' | 'parameters'> & {
+          readonly timeoutMs?: number
+        },
+      ) => Promise<string>)
+    | undefined
   readonly currentPosition?: (() => Promise<string | null>) | undefined
   readonly confirmRead?: ((signal: AbortSignal) => Promise<boolean>) | undefined
   classify(sql: string, signal?: AbortSignal): Promise<Access>
@@ -1196,13 +1255,13 @@ export interface QueryEngine {
   readonly prepared?: PreparedTransactions
   close(): Promise<void>
 }
-export interface PreparedTransaction {
+interface PreparedTransaction {
   readonly name: string
   readonly sinceWallMs: number
   readonly ageMs: number
   readonly locks: readonly string[]
 }
-export interface PreparedTransactions {
+interface PreparedTransactions {
   identify(): Promise<{
     readonly store: string
     readonly isEnabled: boolean
@@ -1210,8 +1269,9 @@ export interface PreparedTransactions {
   list(options?: { readonly withLocks?: boolean }): Promise<PreparedTransaction[]>
   finish(name: string, outcome: 'commit' | 'abort'): Promise<boolean>
 }
-export interface BeginOptions {
+interface BeginOptions {
   readonly isPart?: boolean
+  readonly isReadOnly?: boolean | undefined
   readonly access: Access
   readonly signal: AbortSignal
   readonly idleTimeoutMs?: number
@@ -1219,16 +1279,16 @@ export interface BeginOptions {
   readonly wantsPosition?: boolean
   readonly onLost?: (error: MeshError) => void
 }
-export interface EngineTransaction {
+interface EngineTransaction {
   execute(request: EngineRequest): Promise<EngineResult>
   commit(): Promise<void>
   prepare?(name: string): Promise<void>
   position?(): string | null
   rollback(): Promise<void>
 }
-export type Duration = string
-export type StrategyChoice = StrategyName | (string & Record<never, never>)
-export interface DatabaseSettings {
+type Duration = string
+type StrategyChoice = StrategyName | (string & Record<never, never>)
+interface DatabaseSettings {
   readonly path: string
   readonly role?: DatabaseRole
   readonly failover?: 'auto' | 'manual'
@@ -1251,7 +1311,7 @@ export interface DatabaseSettings {
   readonly overloadLeaveMargin?: number
   readonly overloadDwell?: Duration
 }
-export interface FollowedDatabaseSettings extends Omit<
+interface FollowedDatabaseSettings extends Omit<
   DatabaseSettings,
   'path' | 'role' | 'tables' | 'strict' | 'failover' | 'sync' | 'withoutFollower'
 > {
@@ -1260,7 +1320,7 @@ export interface FollowedDatabaseSettings extends Omit<
   readonly keep?: Duration
   readonly keepSize?: string
 }
-export interface EngineDatabaseSettings {
+interface EngineDatabaseSettings {
   readonly engine: QueryEngine | string
   readonly strategy?: StrategyChoice
   readonly cpuThreshold?: number
@@ -1281,7 +1341,7 @@ type Group<Options, Elsewhere extends string = never> = {
     number | Duration
 }
 type WeightName = keyof RoutingOptions & `adaptive${string}`
-export interface RoutingSettings {
+interface RoutingSettings {
   readonly adaptive?: {
     readonly [
       Name in WeightName as Name extends `adaptive${infer Rest}` ? Uncapitalize<Rest> : never
@@ -1297,7 +1357,7 @@ export interface RoutingSettings {
   readonly retries?: Group<RetryBudgetOptions>
   readonly hotspots?: Group<HotspotOptions, 'queriesPerSecond'>
 }
-export interface NodeSettings {
+interface NodeSettings {
   readonly name?: string
   readonly dataDir?: string
   readonly listen?: string
@@ -1416,19 +1476,19 @@ export interface NodeSettings {
   readonly logLevel?: 'debug' | 'info' | 'warn' | 'error'
   readonly logFormat?: 'auto' | 'pretty' | 'json'
 }
-export interface Log {
+interface Log {
   debug(fields: object, message: string): void
   info(fields: object, message: string): void
   warn(fields: object, message: string): void
   error(fields: object, message: string): void
   child(fields: object): Log
 }
-export interface EngineContext {
+interface EngineContext {
   readonly database: string
   readonly settings: unknown
   readonly log: Log
 }
-export type EngineFactory = (context: EngineContext) => Promise<QueryEngine>
+type EngineFactory = (context: EngineContext) => Promise<QueryEngine>
 interface AlertView {
   readonly rule: string
   readonly severity: AlertSeverity
@@ -1493,7 +1553,7 @@ interface NameConflictEventView {
   readonly keeper: string | null
   readonly others: readonly string[]
 }
-export interface MemberEventView {
+interface MemberEventView {
   readonly type: MemberEventType
   readonly atWallMs: number
   readonly record: MemberRecordView
@@ -1511,7 +1571,7 @@ interface LocalHealthView {
   readonly score: number
   readonly max: number
 }
-export interface MemberView {
+interface MemberView {
   readonly record: MemberRecordView
   readonly name: string
   readonly local: boolean
@@ -1540,6 +1600,7 @@ interface GroupVoterView {
   readonly isLeader: boolean
   readonly isLocal: boolean
   readonly problem?: string
+  readonly hasLostLog?: true
   readonly tcpMultiaddrs?: readonly string[]
 }
 interface EtcdView {
@@ -1618,6 +1679,8 @@ interface LocalCopyView {
   readonly lagMs: number | null
   readonly problem?: CopyProblemView | null
   readonly replication?: ReplicationView
+  readonly writeProblem?: CopyProblemView
+  readonly followsWrites?: true
   readonly handover?: string
 }
 interface RefusedPrimaryView {
@@ -1646,6 +1709,7 @@ interface MonitoredStatus {
   readonly quorum: QuorumStatusView
   readonly coordination?: GroupView | null
   readonly etcd?: EtcdView['etcd'] | null
+  readonly tokenProblem?: string
 }
 interface SettingsStatusView {
   readonly version: number
@@ -1673,7 +1737,7 @@ interface RollingRestartView {
     readonly problem: string | null
   }>
 }
-export interface NodeStatusView extends MonitoredStatus {
+interface NodeStatusView extends MonitoredStatus {
   readonly peerId: string
   readonly name: string
   readonly nameConflict: boolean
@@ -1694,12 +1758,12 @@ export interface NodeStatusView extends MonitoredStatus {
   readonly settings?: SettingsStatusView
   readonly counters: Readonly<Record<string, number>>
 }
-export interface LeaseHolder {
+interface LeaseHolder {
   readonly peerId: string
   readonly name: string
   readonly purpose: string
 }
-export interface LeaseView {
+interface LeaseView {
   readonly name: string
   readonly token: number
   readonly holder: LeaseHolder
@@ -1716,7 +1780,7 @@ interface QueuePosition {
   readonly waitingMax: number
   readonly refusal: Exclude<ShedReason, 'displaced'> | null
 }
-export interface ExplainView {
+interface ExplainView {
   readonly database: string
   readonly access: 'read' | 'write' | 'unknown'
   readonly tables: readonly string[]
@@ -1756,7 +1820,7 @@ export interface ExplainView {
   readonly candidates: readonly ExplainCandidateView[]
   readonly omitted: number
 }
-export interface ExplainCandidateView extends Omit<CandidateExplanation, 'verdict'> {
+interface ExplainCandidateView extends Omit<CandidateExplanation, 'verdict'> {
   readonly isLocal: boolean
   readonly place: string
   readonly role: string
@@ -1779,7 +1843,7 @@ interface RoutingEventView {
   readonly database: string | null
   readonly table: string | null
 }
-export interface FailoverPart {
+interface FailoverPart {
   readonly kind: 'writes' | 'leadership' | 'lease' | 'sessions' | 'reads'
   readonly name: string | null
   readonly to: readonly string[]
@@ -1793,7 +1857,7 @@ interface Account {
   readonly hasFailed: boolean
   readonly parts: readonly FailoverPart[]
 }
-export interface FailoverEventView extends Omit<Account, 'parts'> {
+interface FailoverEventView extends Omit<Account, 'parts'> {
   readonly type: 'failover'
   readonly atWallMs: number
   readonly reason: string
@@ -1804,11 +1868,11 @@ export interface FailoverEventView extends Omit<Account, 'parts'> {
   readonly notMoved: readonly FailoverPart[]
   readonly omitted: number
 }
-export type EventView =
+type EventView =
   | MemberEventView
   | MeshEventView
   | { readonly type: Later; readonly atWallMs: number; readonly reason: string }
-export type MeshEventView =
+type MeshEventView =
   | RestartEventView
   | PartitionEventView
   | QuorumEventView
@@ -1826,7 +1890,7 @@ interface RestartEventView {
   readonly restarted: number
   readonly nodes: number
 }
-export interface InvitationView {
+interface InvitationView {
   readonly id: string
   readonly invitation: string | null
   readonly command: readonly string[] | null
@@ -1834,19 +1898,19 @@ export interface InvitationView {
   readonly expiresWallMs: number
   readonly isLocalOnly: boolean
 }
-export interface JoinView {
+interface JoinView {
   readonly peerId: string
   readonly name: string
   readonly address: string
   readonly members: number
 }
-export interface LeaseOptions {
+interface LeaseOptions {
   readonly ttlMs?: number
   readonly waitMs?: number
   readonly purpose?: string
   readonly signal?: AbortSignal
 }
-export interface Lease {
+interface Lease {
   readonly name: string
   readonly token: number
   readonly signal: AbortSignal
@@ -1854,7 +1918,7 @@ export interface Lease {
   release(): Promise<void>
   abandon(): void
 }
-export interface LeaseService {
+interface LeaseService {
   acquire(name: string, options?: LeaseOptions): Promise<Lease>
   list(): Promise<readonly LeaseView[]>
 }
@@ -1862,11 +1926,11 @@ interface ReloadReport {
   readonly changed: readonly string[]
   readonly needsRestart: readonly string[]
 }
-export interface FollowOptions extends Omit<FollowedDatabaseSettings, 'follow'> {
+interface FollowOptions extends Omit<FollowedDatabaseSettings, 'follow'> {
   readonly reset?: boolean
   readonly signal?: AbortSignal
 }
-export interface MeshNode {
+interface MeshNode {
   readonly peerId: string
   readonly name: string
   readonly tcpMultiaddrs: readonly string[]
@@ -1903,34 +1967,34 @@ export interface MeshNode {
   stop(reason: string): Promise<void>
   readonly done: Promise<void>
 }
-export interface MetricSettings {
+interface MetricSettings {
   readonly name: string
   readonly help: string
   readonly labelNames?: readonly string[]
 }
-export interface HistogramSettings extends MetricSettings {
+interface HistogramSettings extends MetricSettings {
   readonly buckets?: readonly number[]
 }
-export type MetricLabels = Readonly<Record<string, string>>
-export interface ApplicationCounter {
+type MetricLabels = Readonly<Record<string, string>>
+interface ApplicationCounter {
   increase(by?: number, labels?: MetricLabels): void
 }
-export interface ApplicationGauge {
+interface ApplicationGauge {
   set(value: number, labels?: MetricLabels): void
 }
-export interface ApplicationHistogram {
+interface ApplicationHistogram {
   observe(value: number, labels?: MetricLabels): void
 }
-export interface ApplicationMetrics {
+interface ApplicationMetrics {
   counter(settings: MetricSettings): ApplicationCounter
   gauge(settings: MetricSettings): ApplicationGauge
   histogram(settings: HistogramSettings): ApplicationHistogram
 }
-export interface OperatedNode extends MeshNode {
+interface OperatedNode extends MeshNode {
   readonly http: string | null
   readonly metrics: ApplicationMetrics
 }
-export interface NodeAdditions {
+interface NodeAdditions {
   readonly log?: Log
   readonly engines?: Readonly<Record<string, EngineFactory>>
   readonly strategies?: Readonly<Record<string, StrategyFactory>>
@@ -1939,17 +2003,17 @@ export declare function createNode(
   settings?: NodeSettings,
   additions?: NodeAdditions,
 ): Promise<OperatedNode>
-export interface ScoreContext extends Omit<RankContext, 'random' | 'places'> {
+interface ScoreContext extends Omit<RankContext, 'random' | 'places'> {
   readonly inFlight: number
 }
-export type PeerScore = (peer: PeerView, context: ScoreContext) => number
+type PeerScore = (peer: PeerView, context: ScoreContext) => number
 export declare function createScoringStrategy(name: string, scoreOf: PeerScore): RoutingStrategy
-export type RowsColumnType = 'boolean' | 'bigint' | 'double' | 'text' | 'timestamp' | 'blob'
-export interface RowsColumn {
+type RowsColumnType = 'boolean' | 'bigint' | 'double' | 'text' | 'timestamp' | 'blob'
+interface RowsColumn {
   readonly name: string
   readonly type: RowsColumnType
 }
-export type RowsValue =
+type RowsValue =
   | Exclude<
       ResultValue,
       | readonly ResultValue[]
@@ -1963,6 +2027,108 @@ export declare function createRowsResult(
   rows: Iterable<readonly RowsValue[]> | AsyncIterable<readonly RowsValue[]>,
 ): EngineResult & {
   readonly format: 'columns'
+}
+export type {
+  Access,
+  ApplicationCounter,
+  ApplicationGauge,
+  ApplicationHistogram,
+  ApplicationMetrics,
+  BeginOptions,
+  BroadcastResult,
+  CandidateExplanation,
+  CandidatePrice,
+  Client,
+  ClientMessages,
+  ConnectOptions,
+  DatabaseRole,
+  DatabaseSettings,
+  Duration,
+  EngineBatch,
+  EngineContext,
+  EngineDatabaseSettings,
+  EngineFactory,
+  EngineKind,
+  EngineRequest,
+  EngineResult,
+  EngineTransaction,
+  ErrorCode,
+  ErrorEntry,
+  EventView,
+  ExplainCandidateView,
+  ExplainView,
+  FailedAttempt,
+  FailoverEventView,
+  FailoverPart,
+  FollowOptions,
+  FollowedDatabaseSettings,
+  HistogramSettings,
+  InvitationView,
+  IsolationLevel,
+  JoinView,
+  JsonOptions,
+  Lease,
+  LeaseHolder,
+  LeaseOptions,
+  LeaseService,
+  LeaseView,
+  Log,
+  MemberEventType,
+  MemberEventView,
+  MemberState,
+  MemberView,
+  MeshEventView,
+  MeshNode,
+  MessageHandler,
+  MessageOptions,
+  Messages,
+  MetricLabels,
+  MetricSettings,
+  NodeAdditions,
+  NodeMessages,
+  NodeSettings,
+  NodeStatusView,
+  OperatedNode,
+  PeerFeedback,
+  PeerScore,
+  PeerView,
+  PlainValue,
+  PreparedTransaction,
+  PreparedTransactions,
+  Priority,
+  QueryEngine,
+  QueryOptions,
+  QueryResult,
+  QueryTrailer,
+  QueryValue,
+  QueryWarning,
+  Random,
+  RankContext,
+  Ranking,
+  ReceivedMessage,
+  RequestOptions,
+  ResultBatch,
+  ResultColumn,
+  ResultFormat,
+  ResultValue,
+  RoutePrice,
+  RouteReport,
+  RouteWishes,
+  RoutingOptions,
+  RoutingSettings,
+  RoutingStrategy,
+  RowsColumn,
+  RowsColumnType,
+  RowsValue,
+  ScoreContext,
+  Site,
+  StrategyChoice,
+  StrategyFactory,
+  TableSettings,
+  Transaction,
+  TransactionOptions,
+  TransactionQueryOptions,
+  TypedValue,
 }
 /** A value that a later version may add to those that a program reads. */
 export type Later = string & Record<never, never>

@@ -1,6 +1,6 @@
-/** Every setting of 5471482e, with a value other than its default: those of 22cec691, and more. */
+/** Every setting of 0.6.0, with a value other than its default: those of 0.5.0, and more. */
 import type { NodeSettings } from 'reedbase-mesh'
-import * as earlier from '../22cec691/settings.ts'
+import * as earlier from '../0.5.0/settings.ts'
 import type { SettingName } from '../recordings.ts'
 
 export const SETTINGS: NodeSettings = {

@@ -1,4 +1,4 @@
-/** The types of 314d5bda, from `dist/bundle/index.d.ts` of that version. compatibility.ts compares today's with them. */
+/** The types of 0.6.0, from `dist/bundle/index.d.ts` of that version. compatibility.ts compares today's with them. */
 type Priority = 'critical' | 'high' | 'normal' | 'low'
 interface MessageOptions {
   readonly priority?: Priority
@@ -85,6 +85,8 @@ interface Prices {
   readonly perSecond: number | null
 }
 type MemberState = 'joining' | 'alive' | 'suspect' | 'failed' | 'left'
+declare const NODE_ROLES: readonly ['data', 'witness', 'application']
+type NodeRole = (typeof NODE_ROLES)[number] | Later
 interface DatabaseOffer {
   readonly name: string
   readonly role: 'primary' | 'replica'
@@ -96,6 +98,7 @@ interface DatabaseOffer {
 interface CopyServer {
   readonly report: ServerReport | null
   readonly isOrphaned: boolean
+  readonly mayCancelReads?: true
   readonly inUse: PrimaryInUse | null
   readonly cluster?: ClusterMembership
 }
@@ -118,6 +121,10 @@ interface MemberRecord {
   readonly nameSinceMs: number
   readonly labels: Labels
   readonly alertReceivers?: readonly number[]
+  readonly promotions?: readonly SeenPromotion[]
+  readonly allDatabasesOf?: string
+  readonly role?: NodeRole
+  readonly listsServers?: boolean
   readonly coordination?: string
   readonly prices?: Prices | undefined
 }
@@ -160,6 +167,9 @@ interface PrimaryInUse {
   readonly sinceMs: number
   readonly foundedMs: number
   readonly term: number
+}
+interface SeenPromotion extends Pick<PrimaryInUse, 'system' | 'timeline' | 'term' | 'foundedMs'> {
+  readonly database: string
 }
 type PassedOver =
   | 'does-not-serve'
@@ -308,6 +318,7 @@ export declare const ERRORS: {
   ERR_NOT_PRIMARY: ErrorEntry
   ERR_TOO_STALE: ErrorEntry
   ERR_FOLLOW: ErrorEntry
+  ERR_ARCHIVE: ErrorEntry
   ERR_HANDOVER: ErrorEntry
   ERR_WRITE_LOST: ErrorEntry
   ERR_DRAINING: ErrorEntry
@@ -480,9 +491,7 @@ declare const ROUTING_OPTIONS: {
   probeShare: OptionRange
   hotQuantile: OptionRange
 }
-type RoutingOptions = {
-  readonly [Name in keyof typeof ROUTING_OPTIONS]: number
-}
+type RoutingOptions = { readonly [Name in keyof typeof ROUTING_OPTIONS]: number }
 interface LatencySummary {
   readonly currentMs: number
   readonly smoothedMs: number
@@ -529,9 +538,12 @@ interface PeerView {
   readonly feedback: PeerFeedback | null
   readonly lagMs: number | null
   readonly isOrphaned?: boolean
+  readonly isLagging?: boolean
+  readonly isSlowed?: boolean
   readonly hasPositions?: boolean
   readonly state: MemberState
   readonly status: PeerStatus
+  readonly statusReason?: string | null
   readonly role: 'primary' | 'replica' | null
   readonly ready: boolean
   readonly latencyMs: number | null
@@ -895,6 +907,28 @@ declare const SPECS: {
     readonly title: 'Lag of the follower'
     readonly remedy: 'Changes come faster than they arrive here. Raise the bandwidth of the follower, or check its disk and the network to its source.'
   }
+  readonly serverDown: {
+    readonly scope: 'node'
+    readonly title: 'Listed server down'
+    readonly fired: (server: string) => string
+    readonly resolved: (server: string) => string
+    readonly remedy: 'Start the server, or take it out of the URL.'
+    readonly severity: 'critical'
+    readonly unit: 'state'
+    readonly above: 0
+    readonly marginRatio: 0
+    readonly forMs: 10000
+  }
+  readonly serverLag: {
+    readonly scope: 'node'
+    readonly severity: 'warning'
+    readonly unit: 'ms'
+    readonly above: 60000
+    readonly marginRatio: 0.25
+    readonly forMs: number
+    readonly title: 'Lag of the replica'
+    readonly remedy: 'Other servers carry its reads. Check pg_stat_replication at the primary, and the disk and the long queries of the replica.'
+  }
   readonly transactionInDoubt: {
     readonly scope: 'node'
     readonly forMs: 60000
@@ -943,6 +977,52 @@ declare const SPECS: {
     readonly above: 0
     readonly marginRatio: 0
   }
+  readonly archiveBehind: {
+    readonly title: 'Archive behind'
+    readonly fired: (database: string) => string
+    readonly resolved: (database: string) => string
+    readonly remedy: 'Check the bucket or folder, and the AWS_* variables of the primary.'
+    readonly scope: 'node'
+    readonly severity: 'warning'
+    readonly forMs: 60000
+    readonly unit: 'state'
+    readonly above: 0
+    readonly marginRatio: 0
+  }
+  readonly longLog: {
+    readonly title: 'Long log'
+    readonly fired: (database: string) => string
+    readonly resolved: (database: string) => string
+    readonly remedy: 'End its long transactions and queries. If there are none, look at the log of the node.'
+    readonly scope: 'node'
+    readonly severity: 'warning'
+    readonly forMs: 60000
+    readonly unit: 'state'
+    readonly above: 0
+    readonly marginRatio: 0
+  }
+  readonly clientWait: {
+    readonly unit: 'ms'
+    readonly above: 1000
+    readonly marginRatio: 0.5
+    readonly forMs: 15000
+    readonly title: 'Wait for a connection'
+    readonly remedy: 'See who holds the connections in the tables clients and pools of the database reedbase. End long transactions, or allow more connections.'
+    readonly scope: 'node'
+    readonly severity: 'warning'
+  }
+  readonly databasePaused: {
+    readonly scope: 'mesh'
+    readonly forMs: number
+    readonly title: 'Paused database'
+    readonly fired: (database: string) => string
+    readonly resolved: (database: string) => string
+    readonly remedy: 'Resume it if the maintenance is over.'
+    readonly severity: 'warning'
+    readonly unit: 'state'
+    readonly above: 0
+    readonly marginRatio: 0
+  }
 }
 type AlertRuleName = keyof typeof SPECS
 declare const ADMISSION_OPTIONS: {
@@ -959,9 +1039,7 @@ declare const ADMISSION_OPTIONS: {
   waitingPerClassMax: OptionRange
   agingMs: OptionRange
 }
-type AdmissionOptions = {
-  readonly [Name in keyof typeof ADMISSION_OPTIONS]: number
-}
+type AdmissionOptions = { readonly [Name in keyof typeof ADMISSION_OPTIONS]: number }
 declare const TWO_HOP_OPTIONS: {
   recomputeIntervalMs: OptionRange
   enterGainRatio: OptionRange
@@ -972,9 +1050,7 @@ declare const TWO_HOP_OPTIONS: {
   vectorAgeMsMax: OptionRange
   vectorsMax: OptionRange
 }
-type TwoHopOptions = {
-  readonly [Name in keyof typeof TWO_HOP_OPTIONS]: number
-}
+type TwoHopOptions = { readonly [Name in keyof typeof TWO_HOP_OPTIONS]: number }
 declare const HOTSPOT_OPTIONS: {
   queriesPerSecond: OptionRange
   windowMs: OptionRange
@@ -982,9 +1058,7 @@ declare const HOTSPOT_OPTIONS: {
   tablesMax: OptionRange
   shareToMoveMax: OptionRange
 }
-type HotspotOptions = {
-  readonly [Name in keyof typeof HOTSPOT_OPTIONS]: number
-}
+type HotspotOptions = { readonly [Name in keyof typeof HOTSPOT_OPTIONS]: number }
 declare const MEMBERSHIP_OPTIONS: {
   probeIntervalMs: OptionRange
   ackTimeoutMs: OptionRange
@@ -1003,9 +1077,7 @@ declare const MEMBERSHIP_OPTIONS: {
   stallToleranceMs: OptionRange
   membersMax: OptionRange
 }
-type MembershipOptions = {
-  readonly [Name in keyof typeof MEMBERSHIP_OPTIONS]: number
-}
+type MembershipOptions = { readonly [Name in keyof typeof MEMBERSHIP_OPTIONS]: number }
 declare const MEMBERSHIP_PRESETS: {
   readonly lan: {}
   readonly wan: {
@@ -1040,9 +1112,7 @@ declare const AFFINITY_OPTIONS: {
   timeoutMs: OptionRange
   keysMax: OptionRange
 }
-type AffinityOptions = {
-  readonly [Name in keyof typeof AFFINITY_OPTIONS]: number
-}
+type AffinityOptions = { readonly [Name in keyof typeof AFFINITY_OPTIONS]: number }
 declare const FEEDBACK_OPTIONS: {
   decayMs: OptionRange
   priorMs: OptionRange
@@ -1059,18 +1129,14 @@ declare const FEEDBACK_OPTIONS: {
   probeTimeoutMs: OptionRange
   peersMax: OptionRange
 }
-type FeedbackOptions = {
-  readonly [Name in keyof typeof FEEDBACK_OPTIONS]: number
-}
+type FeedbackOptions = { readonly [Name in keyof typeof FEEDBACK_OPTIONS]: number }
 declare const HEDGING_OPTIONS: {
   afterMs: OptionRange
   quantile: OptionRange
   requestRatio: OptionRange
   tokensMax: OptionRange
 }
-type HedgingOptions = {
-  readonly [Name in keyof typeof HEDGING_OPTIONS]: number
-}
+type HedgingOptions = { readonly [Name in keyof typeof HEDGING_OPTIONS]: number }
 declare const OUTLIER_OPTIONS: {
   consecutiveFailures: OptionRange
   intervalMs: OptionRange
@@ -1086,17 +1152,13 @@ declare const OUTLIER_OPTIONS: {
   latencyPeersMin: OptionRange
   peersMax: OptionRange
 }
-type OutlierOptions = {
-  readonly [Name in keyof typeof OUTLIER_OPTIONS]: number
-}
+type OutlierOptions = { readonly [Name in keyof typeof OUTLIER_OPTIONS]: number }
 declare const RETRY_BUDGET_OPTIONS: {
   requestRatio: OptionRange
   perSecond: OptionRange
   tokensMax: OptionRange
 }
-type RetryBudgetOptions = {
-  readonly [Name in keyof typeof RETRY_BUDGET_OPTIONS]: number
-}
+type RetryBudgetOptions = { readonly [Name in keyof typeof RETRY_BUDGET_OPTIONS]: number }
 declare const STRATEGY_NAMES: readonly [
   'nearest',
   'round-robin',
@@ -1120,6 +1182,7 @@ interface TableSettings {
   readonly footer?: number
   readonly rowNames?: boolean
   readonly types?: Readonly<Record<string, string>>
+  readonly convertText?: boolean
   readonly accept?: readonly string[]
   readonly strict?: boolean
 }
@@ -1185,6 +1248,7 @@ interface EngineRequest {
   readonly parameters: readonly QueryValue[]
   readonly signal: AbortSignal
   readonly timeoutMs?: number
+  readonly lockTimeoutMs?: number | undefined
   readonly formats?: number | undefined
   readonly timeZone?: string | undefined
   readonly isWrite?: boolean
@@ -1192,6 +1256,7 @@ interface EngineRequest {
   readonly isReadOnly?: boolean | undefined
   readonly wantsPosition?: boolean
   readonly reader?: ClientRights | undefined
+  readonly client?: object | undefined
   readonly isOwn?: boolean
 }
 interface PrimaryState {
@@ -1208,11 +1273,17 @@ interface AskedPosition {
   readonly position: string
   readonly ageMs: number
 }
+type UnlessSilent = <T>(ask: () => Promise<T | null>) => Promise<T | null>
 interface FailoverServer {
   report(): ServerReport | null
   isOrphaned(): boolean
+  mayCancelReads?(): boolean
   stalenessMs(): number | null
   position(): Promise<string | null>
+  nextTransaction?(): Promise<string | null>
+  followTransactions?(ask: () => Promise<string | null>): void
+  followSilence?(unlessSilent: UnlessSilent): void
+  followWriter?(hasWriter: () => boolean): void
   handlePrimary(state: PrimaryState): void
   followPosition(ask: (peerId?: string) => Promise<AskedPosition | null>): void
 }
@@ -1228,11 +1299,13 @@ interface QueryEngine {
   readonly hasServerRoles?: boolean
   readonly isStrict?: ((table: string | null) => boolean) | undefined
   isReady(): boolean
+  readonly refusesLogin?: boolean
   refusal?(): MeshError | null
   problem?(): MeshError | null
   onChange?(listener: () => void): () => void
   lagMs?(): number | null
   dataVersion?(): Promise<string | null>
+  mayVary?(sql: string, signal: AbortSignal): Promise<boolean>
   readonly awaitPosition?:
     | ((
         position: string,
@@ -1294,16 +1367,22 @@ interface DatabaseSettings {
   readonly failover?: 'auto' | 'manual'
   readonly sync?: 0 | 1
   readonly withoutFollower?: 'continue' | 'block'
+  readonly keep?: Duration
+  readonly keepSize?: string
+  readonly archive?: string
+  readonly archiveKeep?: string
   readonly threads?: number
   readonly memory?: string
   readonly strategy?: StrategyChoice
   readonly consistency?: 'strong' | 'node' | 'eventual'
+  readonly transactionReads?: 'strong' | 'session'
   readonly writers?: 'one' | 'all'
   readonly within?: Duration
   readonly cheapest?: boolean
   readonly tables?: Readonly<Record<string, TableSettings>>
   readonly serveStale?: Duration
   readonly strict?: boolean
+  readonly convertText?: boolean
   readonly slowAfter?: Duration
   readonly slowRows?: number
   readonly cpuThreshold?: number
@@ -1313,12 +1392,10 @@ interface DatabaseSettings {
 }
 interface FollowedDatabaseSettings extends Omit<
   DatabaseSettings,
-  'path' | 'role' | 'tables' | 'strict' | 'failover' | 'sync' | 'withoutFollower'
+  'path' | 'role' | 'tables' | 'strict' | 'convertText' | 'failover' | 'sync' | 'withoutFollower'
 > {
   readonly follow: true
   readonly bandwidth?: string
-  readonly keep?: Duration
-  readonly keepSize?: string
 }
 interface EngineDatabaseSettings {
   readonly engine: QueryEngine | string
@@ -1368,9 +1445,7 @@ interface NodeSettings {
   readonly cluster?: string
   readonly allowPeers?: readonly string[]
   readonly denyPeers?: readonly string[]
-  readonly peers?: {
-    readonly [Action in PeerAction]?: Allowed
-  } & {
+  readonly peers?: { readonly [Action in PeerAction]?: Allowed } & {
     readonly messages?: MessageRules
   }
   readonly coordination?: string
@@ -1378,6 +1453,7 @@ interface NodeSettings {
   readonly insecure?: boolean
   readonly datacenter?: string
   readonly rack?: string
+  readonly role?: 'auto' | 'data' | 'witness' | 'application'
   readonly labels?: Readonly<Record<string, string | number | boolean>> | readonly string[]
   readonly capacity?: number
   readonly price?: {
@@ -1412,6 +1488,7 @@ interface NodeSettings {
   readonly cacheAge?: Duration
   readonly coalesce?: boolean
   readonly compression?: 'auto' | 'always' | 'never'
+  readonly queryTransport?: 'auto' | 'libp2p'
   readonly inFlightMax?: number
   readonly transactionsMax?: number
   readonly transactionIdle?: Duration
@@ -1423,9 +1500,7 @@ interface NodeSettings {
   readonly routing?: RoutingSettings
   readonly membership?: {
     readonly preset?: MembershipPreset
-  } & {
-    readonly [Name in keyof MembershipOptions as WithoutUnit<Name>]?: number | Duration
-  }
+  } & { readonly [Name in keyof MembershipOptions as WithoutUnit<Name>]?: number | Duration }
   readonly http?: {
     readonly listen?: string
     readonly tokenFile?: string
@@ -1439,6 +1514,8 @@ interface NodeSettings {
   }
   readonly postgres?: {
     readonly listen?: string
+    readonly sharePort?: boolean
+    readonly socketDir?: string
     readonly tlsCert?: string
     readonly tlsKey?: string
     readonly connectionsMax?: number
@@ -1509,6 +1586,7 @@ interface LoadView {
   readonly memoryPercent: number
   readonly inFlight: number
   readonly overloaded: boolean
+  readonly isRecovering?: true
   readonly drill: boolean
 }
 interface PartitionEventView {
@@ -1555,6 +1633,7 @@ interface NameConflictEventView {
 }
 interface MemberEventView {
   readonly type: MemberEventType
+  readonly isApplication?: true
   readonly atWallMs: number
   readonly record: MemberRecordView
   readonly name: string
@@ -1578,6 +1657,7 @@ interface MemberView {
   readonly state: MemberState
   readonly stateSinceWallMs: number
   readonly suspectedBy: readonly string[]
+  readonly isDispensable?: true
   readonly status: PeerStatus
   readonly latency: LatencySummary | null
   readonly load:
@@ -1662,6 +1742,17 @@ interface ReplicationView {
   readonly problem: CopyProblemView | null
   readonly takeover?: TakeoverView | undefined
   readonly unmerged?: readonly string[] | undefined
+  readonly archive?: ArchiveView | undefined
+}
+interface ArchiveView {
+  readonly url: string
+  readonly hasState: boolean
+  readonly ageMs: number
+  readonly sentBytes: number
+  readonly problem: {
+    readonly reason: string
+    readonly nextStep: string
+  } | null
 }
 interface TakeoverView {
   readonly failover: 'auto' | 'manual'
@@ -1680,6 +1771,7 @@ interface LocalCopyView {
   readonly problem?: CopyProblemView | null
   readonly replication?: ReplicationView
   readonly writeProblem?: CopyProblemView
+  readonly longLogBytes?: number
   readonly followsWrites?: true
   readonly handover?: string
 }
@@ -1690,18 +1782,58 @@ interface RefusedPrimaryView {
   readonly reason: string
   readonly nextStep: string
 }
+interface ListedServerView extends NodeView {
+  readonly database: string
+  readonly ready: boolean
+  readonly nextStep: string | null
+}
+interface NodeView {
+  readonly name: string
+  readonly peerId: string
+  readonly type: 'local' | 'remote'
+  readonly isListed?: true
+  readonly beside?: {
+    readonly name: string
+    readonly peerId: string
+  }
+  readonly state: MemberState
+  readonly status: PeerStatus
+  readonly statusReason: string | null
+  readonly role: string
+  readonly mayCancelReads?: true
+  readonly citus?: 'coordinator' | 'worker' | undefined
+  readonly lagMs: number | null
+  readonly cpuPercent: number | null
+  readonly memoryPercent: number | null
+  readonly inFlight: number | null
+  readonly overloaded: boolean
+  readonly drill: boolean
+  readonly expected?: ReportedForecast
+  readonly latencyMs: number | null
+  readonly lastCheckWallMs: number | null
+  readonly timedOut?: boolean
+  readonly replication?: ReplicationView
+  readonly notes?: readonly string[]
+}
 interface LocalDoubtView {
   readonly database: string
   readonly count: number
   readonly ageMs: number
   readonly reason: string
 }
+interface PauseView {
+  readonly database: string
+  readonly untilWallMs: number
+  readonly waiting: number
+}
 interface MonitoredStatus {
   readonly state: MemberState
   readonly uptimeMs: number
   readonly databases: readonly LocalCopyView[]
+  readonly listedServers?: readonly ListedServerView[]
   readonly refusedPrimaries?: readonly RefusedPrimaryView[]
   readonly transactionsInDoubt?: readonly LocalDoubtView[]
+  readonly pauses?: readonly PauseView[]
   readonly load: LoadView
   readonly members: Readonly<Record<MemberState, number>>
   readonly localHealth: LocalHealthView
@@ -1751,6 +1883,7 @@ interface NodeStatusView extends MonitoredStatus {
   readonly http: string | null
   readonly isHttpOpen?: boolean
   readonly postgres?: string | null
+  readonly ignoredRoles?: ReadonlyArray<Readonly<Record<'database' | 'role' | 'nodeRole', string>>>
   readonly alerts: ReadonlyArray<
     Pick<AlertView, 'rule' | 'severity' | 'subject' | 'summary' | 'sinceWallMs'>
   >
@@ -1880,6 +2013,20 @@ type MeshEventView =
   | RoutingEventView
   | CoordinationEventView
   | FailoverEventView
+  | ServerEventView
+interface ServerEventView {
+  readonly type:
+    | 'server-joined'
+    | 'server-failed'
+    | 'server-returned'
+    | 'server-promoted'
+    | 'server-demoted'
+    | 'server-removed'
+  readonly atWallMs: number
+  readonly reason: string
+  readonly node: string
+  readonly isListed: true
+}
 interface RestartEventView {
   readonly type:
     'restart-began' | 'node-restarting' | 'node-restarted' | 'restart-done' | 'restart-stopped'
@@ -1925,6 +2072,7 @@ interface LeaseService {
 interface ReloadReport {
   readonly changed: readonly string[]
   readonly needsRestart: readonly string[]
+  readonly overridden?: readonly string[]
 }
 interface FollowOptions extends Omit<FollowedDatabaseSettings, 'follow'> {
   readonly reset?: boolean

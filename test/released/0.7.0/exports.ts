@@ -1,4 +1,4 @@
-/** Every name that 18325b4b exports. The type checker refuses this file when one is missing. */
+/** Every name that 0.7.0 exports. The type checker refuses this file when one is missing. */
 export {
   connect,
   createNode,
@@ -11,6 +11,7 @@ export {
 } from 'reedbase-mesh'
 export type {
   Access,
+  AnswerEstimate,
   ApplicationCounter,
   ApplicationGauge,
   ApplicationHistogram,
@@ -43,6 +44,7 @@ export type {
   FailoverPart,
   FollowedDatabaseSettings,
   FollowOptions,
+  ForceLeaveView,
   HistogramSettings,
   InvitationView,
   IsolationLevel,
@@ -92,6 +94,9 @@ export type {
   ResultColumn,
   ResultFormat,
   ResultValue,
+  RollingRestartOptions,
+  RollingRestarts,
+  RollingRestartView,
   RoutePrice,
   RouteReport,
   RouteWishes,

@@ -1,4 +1,4 @@
-/** Every name that 5471482e exports. The type checker refuses this file when one is missing. */
+/** Every name that 0.3.0 exports. The type checker refuses this file when one is missing. */
 export {
   connect,
   createNode,

@@ -1,6 +1,6 @@
 /**
- * Compares today's types with those of 18325b4b. The type checker refuses this file when a program that
- * was written against 18325b4b would not compile.
+ * Compares today's types with those of 0.5.0. The type checker refuses this file when a program that
+ * was written against 0.5.0 would not compile.
  */
 import type * as today from 'reedbase-mesh'
 import type * as released from './types.ts'

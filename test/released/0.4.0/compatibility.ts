@@ -1,6 +1,6 @@
 /**
- * Compares today's types with those of 5471482e. The type checker refuses this file when a program that
- * was written against 5471482e would not compile.
+ * Compares today's types with those of 0.4.0. The type checker refuses this file when a program that
+ * was written against 0.4.0 would not compile.
  */
 import type * as today from 'reedbase-mesh'
 import type * as released from './types.ts'

@@ -1,4 +1,4 @@
-/** The types of ebb01667, from `dist/index.d.ts` of that version. compatibility.ts compares today's with them. */
+/** The types of 0.2.0-second, from `dist/index.d.ts` of that version. compatibility.ts compares today's with them. */
 export type Random = () => number
 export interface ServerReport {
   readonly state: 'primary' | 'standby' | 'recovering'

@@ -1,4 +1,4 @@
-/** The types of 5471482e, from `dist/bundle/index.d.ts` of that version. compatibility.ts compares today's with them. */
+/** The types of 0.5.0, from `dist/bundle/index.d.ts` of that version. compatibility.ts compares today's with them. */
 type Priority = 'critical' | 'high' | 'normal' | 'low'
 interface MessageOptions {
   readonly priority?: Priority
@@ -98,7 +98,6 @@ interface DatabaseOffer {
 interface CopyServer {
   readonly report: ServerReport | null
   readonly isOrphaned: boolean
-  readonly mayCancelReads?: true
   readonly inUse: PrimaryInUse | null
   readonly cluster?: ClusterMembership
 }
@@ -1182,7 +1181,6 @@ interface TableSettings {
   readonly footer?: number
   readonly rowNames?: boolean
   readonly types?: Readonly<Record<string, string>>
-  readonly convertText?: boolean
   readonly accept?: readonly string[]
   readonly strict?: boolean
 }
@@ -1248,7 +1246,6 @@ interface EngineRequest {
   readonly parameters: readonly QueryValue[]
   readonly signal: AbortSignal
   readonly timeoutMs?: number
-  readonly lockTimeoutMs?: number | undefined
   readonly formats?: number | undefined
   readonly timeZone?: string | undefined
   readonly isWrite?: boolean
@@ -1273,17 +1270,13 @@ interface AskedPosition {
   readonly position: string
   readonly ageMs: number
 }
-type UnlessSilent = <T>(ask: () => Promise<T | null>) => Promise<T | null>
 interface FailoverServer {
   report(): ServerReport | null
   isOrphaned(): boolean
-  mayCancelReads?(): boolean
   stalenessMs(): number | null
   position(): Promise<string | null>
   nextTransaction?(): Promise<string | null>
   followTransactions?(ask: () => Promise<string | null>): void
-  followSilence?(unlessSilent: UnlessSilent): void
-  followWriter?(hasWriter: () => boolean): void
   handlePrimary(state: PrimaryState): void
   followPosition(ask: (peerId?: string) => Promise<AskedPosition | null>): void
 }
@@ -1299,13 +1292,11 @@ interface QueryEngine {
   readonly hasServerRoles?: boolean
   readonly isStrict?: ((table: string | null) => boolean) | undefined
   isReady(): boolean
-  readonly refusesLogin?: boolean
   refusal?(): MeshError | null
   problem?(): MeshError | null
   onChange?(listener: () => void): () => void
   lagMs?(): number | null
   dataVersion?(): Promise<string | null>
-  mayVary?(sql: string, signal: AbortSignal): Promise<boolean>
   readonly awaitPosition?:
     | ((
         position: string,
@@ -1375,14 +1366,12 @@ interface DatabaseSettings {
   readonly memory?: string
   readonly strategy?: StrategyChoice
   readonly consistency?: 'strong' | 'node' | 'eventual'
-  readonly transactionReads?: 'strong' | 'session'
   readonly writers?: 'one' | 'all'
   readonly within?: Duration
   readonly cheapest?: boolean
   readonly tables?: Readonly<Record<string, TableSettings>>
   readonly serveStale?: Duration
   readonly strict?: boolean
-  readonly convertText?: boolean
   readonly slowAfter?: Duration
   readonly slowRows?: number
   readonly cpuThreshold?: number
@@ -1392,7 +1381,7 @@ interface DatabaseSettings {
 }
 interface FollowedDatabaseSettings extends Omit<
   DatabaseSettings,
-  'path' | 'role' | 'tables' | 'strict' | 'convertText' | 'failover' | 'sync' | 'withoutFollower'
+  'path' | 'role' | 'tables' | 'strict' | 'failover' | 'sync' | 'withoutFollower'
 > {
   readonly follow: true
   readonly bandwidth?: string
@@ -1488,7 +1477,6 @@ interface NodeSettings {
   readonly cacheAge?: Duration
   readonly coalesce?: boolean
   readonly compression?: 'auto' | 'always' | 'never'
-  readonly queryTransport?: 'auto' | 'libp2p'
   readonly inFlightMax?: number
   readonly transactionsMax?: number
   readonly transactionIdle?: Duration
@@ -1514,8 +1502,6 @@ interface NodeSettings {
   }
   readonly postgres?: {
     readonly listen?: string
-    readonly sharePort?: boolean
-    readonly socketDir?: string
     readonly tlsCert?: string
     readonly tlsKey?: string
     readonly connectionsMax?: number
@@ -1800,7 +1786,6 @@ interface NodeView {
   readonly status: PeerStatus
   readonly statusReason: string | null
   readonly role: string
-  readonly mayCancelReads?: true
   readonly citus?: 'coordinator' | 'worker' | undefined
   readonly lagMs: number | null
   readonly cpuPercent: number | null
@@ -1883,7 +1868,6 @@ interface NodeStatusView extends MonitoredStatus {
   readonly http: string | null
   readonly isHttpOpen?: boolean
   readonly postgres?: string | null
-  readonly ignoredRoles?: ReadonlyArray<Readonly<Record<'database' | 'role' | 'nodeRole', string>>>
   readonly alerts: ReadonlyArray<
     Pick<AlertView, 'rule' | 'severity' | 'subject' | 'summary' | 'sinceWallMs'>
   >
@@ -2013,20 +1997,6 @@ type MeshEventView =
   | RoutingEventView
   | CoordinationEventView
   | FailoverEventView
-  | ServerEventView
-interface ServerEventView {
-  readonly type:
-    | 'server-joined'
-    | 'server-failed'
-    | 'server-returned'
-    | 'server-promoted'
-    | 'server-demoted'
-    | 'server-removed'
-  readonly atWallMs: number
-  readonly reason: string
-  readonly node: string
-  readonly isListed: true
-}
 interface RestartEventView {
   readonly type:
     'restart-began' | 'node-restarting' | 'node-restarted' | 'restart-done' | 'restart-stopped'
@@ -2072,7 +2042,6 @@ interface LeaseService {
 interface ReloadReport {
   readonly changed: readonly string[]
   readonly needsRestart: readonly string[]
-  readonly overridden?: readonly string[]
 }
 interface FollowOptions extends Omit<FollowedDatabaseSettings, 'follow'> {
   readonly reset?: boolean

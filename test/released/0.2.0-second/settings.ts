@@ -1,4 +1,4 @@
-/** Every setting of ebb01667, with a value other than its default: those of 0.2.0, and more. */
+/** Every setting of 0.2.0-second, with a value other than its default: those of 0.2.0, and more. */
 import type { NodeSettings } from 'reedbase-mesh'
 import * as earlier from '../0.2.0/settings.ts'
 import type { SettingName } from '../recordings.ts'

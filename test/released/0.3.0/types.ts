@@ -1,18 +1,18 @@
-/** The types of 22cec691, from `dist/bundle/index.d.ts` of that version. compatibility.ts compares today's with them. */
-type Priority = 'critical' | 'high' | 'normal' | 'low'
-interface MessageOptions {
+/** The types of 0.3.0, from `dist/index.d.ts` of that version. compatibility.ts compares today's with them. */
+export type Priority = 'critical' | 'high' | 'normal' | 'low'
+export interface MessageOptions {
   readonly priority?: Priority
   readonly signal?: AbortSignal
 }
-interface RequestOptions extends MessageOptions {
+export interface RequestOptions extends MessageOptions {
   readonly timeoutMs?: number
 }
-interface BroadcastResult {
+export interface BroadcastResult {
   readonly peerId: string
   readonly name: string
   readonly error: Error | null
 }
-interface ReceivedMessage<Body = unknown> {
+export interface ReceivedMessage<Body = unknown> {
   readonly type: string
   readonly body: Body
   readonly from: {
@@ -23,8 +23,8 @@ interface ReceivedMessage<Body = unknown> {
   readonly isRequest?: boolean
   readonly signal: AbortSignal
 }
-type MessageHandler<Body = unknown> = (message: ReceivedMessage<Body>) => unknown
-interface Messages {
+export type MessageHandler<Body = unknown> = (message: ReceivedMessage<Body>) => unknown
+export interface Messages {
   send(to: string, type: string, body?: unknown, options?: MessageOptions): Promise<void>
   request<Reply = unknown>(
     to: string,
@@ -34,13 +34,13 @@ interface Messages {
   ): Promise<Reply>
   broadcast(type: string, body?: unknown, options?: MessageOptions): Promise<BroadcastResult[]>
 }
-interface ClientMessages extends Messages {
+export interface ClientMessages extends Messages {
   handle<Body = unknown>(type: string, handler: MessageHandler<Body>): Promise<() => Promise<void>>
 }
-interface NodeMessages extends Messages {
+export interface NodeMessages extends Messages {
   handle<Body = unknown>(type: string, handler: MessageHandler<Body>): () => void
 }
-type PlainValue =
+export type PlainValue =
   | null
   | boolean
   | number
@@ -51,7 +51,7 @@ type PlainValue =
   | {
       readonly [field: string]: PlainValue
     }
-type QueryValue =
+export type QueryValue =
   | null
   | boolean
   | number
@@ -64,7 +64,7 @@ type QueryValue =
   | {
       readonly [field: string]: QueryValue
     }
-declare class TypedValue {
+export declare class TypedValue {
   readonly type: string
   readonly value: PlainValue
   constructor(type: string, value: PlainValue)
@@ -74,7 +74,7 @@ interface ClusterMembership {
   readonly id: string
   readonly group: number
 }
-type Random = () => number
+export type Random = () => number
 type Labels = Readonly<Record<string, string>>
 interface Prices {
   readonly perGb: number | null
@@ -84,9 +84,7 @@ interface Prices {
   }>
   readonly perSecond: number | null
 }
-type MemberState = 'joining' | 'alive' | 'suspect' | 'failed' | 'left'
-declare const NODE_ROLES: readonly ['data', 'witness', 'application']
-type NodeRole = (typeof NODE_ROLES)[number] | Later
+export type MemberState = 'joining' | 'alive' | 'suspect' | 'failed' | 'left'
 interface DatabaseOffer {
   readonly name: string
   readonly role: 'primary' | 'replica'
@@ -120,10 +118,6 @@ interface MemberRecord {
   readonly nameSinceMs: number
   readonly labels: Labels
   readonly alertReceivers?: readonly number[]
-  readonly promotions?: readonly SeenPromotion[]
-  readonly allDatabasesOf?: string
-  readonly role?: NodeRole
-  readonly listsServers?: boolean
   readonly coordination?: string
   readonly prices?: Prices | undefined
 }
@@ -139,7 +133,7 @@ interface LoadDigest {
 }
 type PathFinding =
   'unknown' | 'direct' | 'inbound-only' | 'indirect-only' | 'stream-only' | 'none' | Later
-type MemberEventType =
+export type MemberEventType =
   | 'member-joined'
   | 'member-updated'
   | 'member-suspected'
@@ -167,9 +161,6 @@ interface PrimaryInUse {
   readonly foundedMs: number
   readonly term: number
 }
-interface SeenPromotion extends Pick<PrimaryInUse, 'system' | 'timeline' | 'term' | 'foundedMs'> {
-  readonly database: string
-}
 type PassedOver =
   | 'does-not-serve'
   | 'not-ready'
@@ -190,7 +181,7 @@ type PassedOver =
   | 'forbidden'
   | 'pinned-elsewhere'
   | Later
-interface CandidateExplanation {
+export interface CandidateExplanation {
   readonly peerId: string
   readonly name: string
   readonly latencyMs: number | null
@@ -201,24 +192,24 @@ interface CandidateExplanation {
   readonly verdict: 'chosen' | 'fallback' | PassedOver
   readonly price?: CandidatePrice
 }
-interface CandidatePrice {
+export interface CandidatePrice {
   readonly perGb: number | null
   readonly perSecond: number | null
   readonly expectedCost: number
 }
-interface RoutePrice {
+export interface RoutePrice {
   readonly expectedCost: number
   readonly expectedSaving: number
 }
 declare const CONSISTENCIES: readonly ['strong', 'node', 'eventual']
 type Consistency = (typeof CONSISTENCIES)[number]
-interface FailedAttempt {
+export interface FailedAttempt {
   readonly peerId: string
   readonly name: string
   readonly code: string
   readonly message: string
 }
-interface RouteReport {
+export interface RouteReport {
   readonly decision: 'local' | 'forward' | 'local-overloaded'
   readonly executedBy: {
     readonly peerId: string
@@ -231,19 +222,18 @@ interface RouteReport {
   readonly candidates: readonly CandidateExplanation[]
   readonly decisionUs: number
   readonly price?: RoutePrice
-  readonly transport?: 'tls' | 'libp2p'
 }
-interface QueryTrailer {
+export interface QueryTrailer {
   readonly rows: number
   readonly engineMs: number
   readonly load: LoadDigest | null
   readonly position?: string
 }
-interface ResultColumn {
+export interface ResultColumn {
   readonly name: string
   readonly type: string
 }
-type ResultValue =
+export type ResultValue =
   | null
   | boolean
   | number
@@ -254,11 +244,11 @@ type ResultValue =
   | {
       readonly [field: string]: ResultValue
     }
-interface ResultBatch {
+export interface ResultBatch {
   readonly rowCount: number
   value(rowIndex: number, columnIndex: number): ResultValue
 }
-interface ErrorEntry {
+export interface ErrorEntry {
   readonly when: string
   readonly stateChanged: 'no' | 'unknown'
   readonly retry: 'no' | 'safe' | 'unsafe'
@@ -317,7 +307,6 @@ export declare const ERRORS: {
   ERR_NOT_PRIMARY: ErrorEntry
   ERR_TOO_STALE: ErrorEntry
   ERR_FOLLOW: ErrorEntry
-  ERR_ARCHIVE: ErrorEntry
   ERR_HANDOVER: ErrorEntry
   ERR_WRITE_LOST: ErrorEntry
   ERR_DRAINING: ErrorEntry
@@ -354,7 +343,7 @@ export declare const ERRORS: {
   ERR_OUTPUT: ErrorEntry
   ERR_INTERNAL: ErrorEntry
 }
-type ErrorCode = keyof typeof ERRORS
+export type ErrorCode = keyof typeof ERRORS
 interface MeshErrorInit {
   readonly nextStep?: string
   readonly details?: Readonly<Record<string, string | number | boolean | null>>
@@ -368,7 +357,7 @@ export declare class MeshError extends Error {
   constructor(code: ErrorCode, message: string, init?: MeshErrorInit)
   get exitCode(): number
 }
-interface QueryWarning {
+export interface QueryWarning {
   readonly table: string | null
   readonly kind: string
   readonly message: string
@@ -378,7 +367,7 @@ interface QueryWarning {
   readonly column: string | null
   readonly count?: number
 }
-interface ConnectOptions {
+export interface ConnectOptions {
   readonly dataDir?: string
   readonly node?: string | readonly string[]
   readonly keyringDir?: string
@@ -386,7 +375,7 @@ interface ConnectOptions {
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
 }
-interface QueryOptions {
+export interface QueryOptions {
   readonly database?: string
   readonly parameters?: readonly QueryValue[]
   readonly priority?: Priority
@@ -398,7 +387,7 @@ interface QueryOptions {
   readonly explain?: boolean
   readonly strict?: boolean
 }
-interface RouteWishes {
+export interface RouteWishes {
   readonly localOnly?: boolean
   readonly preferRemote?: boolean
   readonly zone?: string
@@ -409,7 +398,7 @@ interface RouteWishes {
   readonly withinMs?: number
   readonly cheapest?: boolean
 }
-interface QueryResult extends AsyncIterable<ResultBatch> {
+export interface QueryResult extends AsyncIterable<ResultBatch> {
   readonly columns: readonly ResultColumn[]
   readonly route: RouteReport | null
   readonly warnings: readonly QueryWarning[]
@@ -418,7 +407,7 @@ interface QueryResult extends AsyncIterable<ResultBatch> {
   arrowStream(): AsyncIterable<Uint8Array>
   trailer(): QueryTrailer | null
 }
-interface Client {
+export interface Client {
   query(sql: string, options?: QueryOptions): Promise<QueryResult>
   transaction<T>(
     database: string | readonly string[],
@@ -428,8 +417,8 @@ interface Client {
   readonly messages: ClientMessages
   close(): Promise<void>
 }
-type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable'
-interface TransactionOptions {
+export type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable'
+export interface TransactionOptions {
   readonly readOnly?: boolean
   readonly isolation?: IsolationLevel
   readonly timeoutMs?: number
@@ -440,18 +429,18 @@ interface TransactionOptions {
   readonly explain?: boolean
   readonly strict?: boolean
 }
-interface TransactionQueryOptions {
+export interface TransactionQueryOptions {
   readonly database?: string
   readonly parameters?: readonly QueryValue[]
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
 }
-interface Transaction {
+export interface Transaction {
   readonly route: RouteReport | null
   query(sql: string, options?: TransactionQueryOptions): Promise<QueryResult>
 }
 export declare function connect(options?: ConnectOptions): Promise<Client>
-interface JsonOptions {
+export interface JsonOptions {
   readonly bigint?: 'number' | 'string'
 }
 export declare function toJson(value: unknown, { bigint }?: JsonOptions): string
@@ -490,7 +479,9 @@ declare const ROUTING_OPTIONS: {
   probeShare: OptionRange
   hotQuantile: OptionRange
 }
-type RoutingOptions = { readonly [Name in keyof typeof ROUTING_OPTIONS]: number }
+export type RoutingOptions = {
+  readonly [Name in keyof typeof ROUTING_OPTIONS]: number
+}
 interface LatencySummary {
   readonly currentMs: number
   readonly smoothedMs: number
@@ -513,11 +504,11 @@ interface ExpectedLoad {
 interface ReportedForecast extends ExpectedLoad {
   readonly overloaded: boolean
 }
-interface Site {
+export interface Site {
   readonly datacenter: string
   readonly rack: string
 }
-interface PeerFeedback {
+export interface PeerFeedback {
   readonly peakEwmaMs: number | null
   readonly probe: {
     readonly inFlight: number
@@ -527,7 +518,7 @@ interface PeerFeedback {
   readonly ejectedForMs: number
   readonly warmth: number
 }
-interface PeerView {
+export interface PeerView {
   readonly peerId: string
   readonly name: string
   readonly site: Site
@@ -537,12 +528,9 @@ interface PeerView {
   readonly feedback: PeerFeedback | null
   readonly lagMs: number | null
   readonly isOrphaned?: boolean
-  readonly isLagging?: boolean
-  readonly isSlowed?: boolean
   readonly hasPositions?: boolean
   readonly state: MemberState
   readonly status: PeerStatus
-  readonly statusReason?: string | null
   readonly role: 'primary' | 'replica' | null
   readonly ready: boolean
   readonly latencyMs: number | null
@@ -609,17 +597,17 @@ type RefusalCode =
   | 'ERR_NOT_PRIMARY'
   | 'ERR_TOO_STALE'
   | 'ERR_FORBIDDEN'
-interface RankContext {
+export interface RankContext {
   readonly options: RoutingOptions
   readonly random: Random
   readonly nowMs: number
   readonly site: Site
   readonly places: number
 }
-interface Ranking {
+export interface Ranking {
   readonly order: readonly number[]
 }
-interface RoutingStrategy {
+export interface RoutingStrategy {
   readonly name: string
   readonly isStateless?: boolean
   readonly usesProbes?: boolean
@@ -629,7 +617,7 @@ interface RoutingStrategy {
   ): ArrayLike<number>
   rank(candidates: readonly PeerView[], context: RankContext): Ranking
 }
-type StrategyFactory = (random?: Random) => RoutingStrategy
+export type StrategyFactory = (random?: Random) => RoutingStrategy
 type AlertSeverity = 'warning' | 'critical'
 declare const SPECS: {
   readonly cpu: {
@@ -660,7 +648,7 @@ declare const SPECS: {
     readonly marginRatio: 0.1
     readonly forMs: number
     readonly title: 'Share of queries that are forwarded'
-    readonly remedy: 'Most queries run on other nodes, because this one is overloaded or its copy is unfit. See which: rdb status.'
+    readonly remedy: 'Most queries run on other nodes, because this one lacks CPU or a copy of the data. rdb db:explain-route shows why.'
   }
   readonly peerLatency: {
     readonly scope: 'node'
@@ -670,7 +658,7 @@ declare const SPECS: {
     readonly marginRatio: 0.1
     readonly forMs: number
     readonly title: 'Round trip (p99)'
-    readonly remedy: 'Check the network to that node: rdb reachability --mesh.'
+    readonly remedy: 'Check the network to that node with rdb db:latency and rdb reachability --mesh.'
   }
   readonly decisionTime: {
     readonly scope: 'node'
@@ -690,7 +678,7 @@ declare const SPECS: {
     readonly marginRatio: 0.1
     readonly forMs: number
     readonly title: 'Failed measurements'
-    readonly remedy: 'Pings and datagrams go unanswered. See to which nodes: rdb reachability. Check this host: rdb doctor.'
+    readonly remedy: 'Pings and datagrams go unanswered. rdb reachability shows to which nodes; rdb doctor checks this host.'
   }
   readonly quorum: {
     readonly scope: 'mesh'
@@ -700,7 +688,7 @@ declare const SPECS: {
     readonly marginRatio: 0
     readonly forMs: 0
     readonly title: 'Quorum lost'
-    readonly remedy: 'Too few members are reachable. See which are missing: rdb members.'
+    readonly remedy: 'Too few members are reachable. Bring them back, or remove those that are gone for good with rdb members:force-leave.'
   }
   readonly partition: {
     readonly scope: 'mesh'
@@ -740,7 +728,7 @@ declare const SPECS: {
     readonly marginRatio: 0
     readonly forMs: 0
     readonly title: 'Second primary'
-    readonly remedy: 'Programs may write to the wrong one. See what to do: rdb doctor.'
+    readonly remedy: 'rdb doctor says what to do. Until then, programs may write to the wrong one.'
   }
   readonly copies: {
     readonly scope: 'mesh'
@@ -750,13 +738,13 @@ declare const SPECS: {
     readonly marginRatio: 0
     readonly forMs: number
     readonly title: 'Difference between the copies'
-    readonly remedy: 'Copy the right data to the other nodes.'
+    readonly remedy: 'Run rdb db:tables with the name of the database on each of these nodes to see what they have, and copy the right data to the others.'
   }
   readonly memberFailed: {
     readonly title: 'Failed member'
     readonly fired: (node: string) => string
     readonly resolved: (node: string) => string
-    readonly remedy: 'It answers again, and is readmitted when its probation ends.'
+    readonly remedy: 'Look at its host and its log, and start it again. If it is gone for good, remove it with rdb members:force-leave.'
     readonly scope: 'mesh'
     readonly severity: 'critical'
     readonly unit: 'state'
@@ -768,7 +756,7 @@ declare const SPECS: {
     readonly title: 'No ready copy'
     readonly fired: (database: string) => string
     readonly resolved: (database: string) => string
-    readonly remedy: 'Start one of its nodes again, or serve a copy on another one.'
+    readonly remedy: 'Start one of its nodes again, or serve a copy on another one with rdb db:register.'
     readonly scope: 'mesh'
     readonly severity: 'critical'
     readonly unit: 'state'
@@ -804,61 +792,13 @@ declare const SPECS: {
     readonly title: 'No agreement'
     readonly fired: () => string
     readonly resolved: () => string
-    readonly remedy: 'See which voters or etcd servers are down: rdb coordination:status.'
+    readonly remedy: 'Leases end and shared settings cannot change; queries go on. Start the voters or etcd servers that rdb coordination:status shows as down.'
     readonly scope: 'mesh'
     readonly severity: 'critical'
     readonly unit: 'state'
     readonly above: 0
     readonly marginRatio: 0
     readonly forMs: 10000
-  }
-  readonly leasesRefused: {
-    readonly scope: 'node'
-    readonly title: 'Refused leases'
-    readonly fired: () => string
-    readonly resolved: () => string
-    readonly remedy: 'Raise the fencing tokens, which is safe at any time: rdb coordination:raise-tokens.'
-    readonly severity: 'critical'
-    readonly unit: 'state'
-    readonly above: 0
-    readonly marginRatio: 0
-    readonly forMs: 10000
-  }
-  readonly writesRefused: {
-    readonly scope: 'node'
-    readonly title: 'Refused writes'
-    readonly fired: (database: string) => string
-    readonly resolved: (database: string) => string
-    readonly remedy: 'See why on its node: rdb doctor.'
-    readonly severity: 'critical'
-    readonly unit: 'state'
-    readonly above: 0
-    readonly marginRatio: 0
-    readonly forMs: 10000
-  }
-  readonly voterDown: {
-    readonly scope: 'mesh'
-    readonly forMs: number
-    readonly title: 'Missing voter'
-    readonly fired: (node: string) => string
-    readonly resolved: (node: string) => string
-    readonly remedy: 'Free or repair its disk. It then votes again by itself.'
-    readonly severity: 'warning'
-    readonly unit: 'state'
-    readonly above: 0
-    readonly marginRatio: 0
-  }
-  readonly memberStopped: {
-    readonly scope: 'mesh'
-    readonly forMs: number
-    readonly title: 'Stopped member'
-    readonly fired: (node: string) => string
-    readonly resolved: (node: string) => string
-    readonly remedy: 'Start it again, or remove it if it is gone for good.'
-    readonly severity: 'warning'
-    readonly unit: 'state'
-    readonly above: 0
-    readonly marginRatio: 0
   }
   readonly coordinationGroups: {
     readonly title: 'Several coordination groups'
@@ -894,7 +834,7 @@ declare const SPECS: {
     readonly title: 'Stuck follower'
     readonly fired: (database: string) => string
     readonly resolved: (database: string) => string
-    readonly remedy: 'See why on its node: rdb doctor.'
+    readonly remedy: 'rdb db:nodes shows all copies.'
   }
   readonly followerLag: {
     readonly scope: 'node'
@@ -906,35 +846,13 @@ declare const SPECS: {
     readonly title: 'Lag of the follower'
     readonly remedy: 'Changes come faster than they arrive here. Raise the bandwidth of the follower, or check its disk and the network to its source.'
   }
-  readonly serverDown: {
-    readonly scope: 'node'
-    readonly title: 'Listed server down'
-    readonly fired: (server: string) => string
-    readonly resolved: (server: string) => string
-    readonly remedy: 'Start the server, or take it out of the URL.'
-    readonly severity: 'critical'
-    readonly unit: 'state'
-    readonly above: 0
-    readonly marginRatio: 0
-    readonly forMs: 10000
-  }
-  readonly serverLag: {
-    readonly scope: 'node'
-    readonly severity: 'warning'
-    readonly unit: 'ms'
-    readonly above: 60000
-    readonly marginRatio: 0.25
-    readonly forMs: number
-    readonly title: 'Lag of the replica'
-    readonly remedy: 'Other servers carry its reads. Check pg_stat_replication at the primary, and the disk and the long queries of the replica.'
-  }
   readonly transactionInDoubt: {
     readonly scope: 'node'
     readonly forMs: 60000
     readonly title: 'Transaction in doubt'
     readonly fired: (database: string) => string
     readonly resolved: (database: string) => string
-    readonly remedy: 'It keeps its locks. See what it waits for: rdb transactions.'
+    readonly remedy: 'It keeps its locks. rdb transactions shows them, and what it waits for.'
     readonly severity: 'critical'
     readonly unit: 'state'
     readonly above: 0
@@ -944,7 +862,7 @@ declare const SPECS: {
     readonly title: 'No successor'
     readonly fired: (database: string) => string
     readonly resolved: (database: string) => string
-    readonly remedy: 'A takeover needs a follower and three voters. See which nodes to start or add: rdb members.'
+    readonly remedy: 'Start the followers and voters that rdb db:nodes and coordination:status show as down.'
     readonly scope: 'node'
     readonly severity: 'warning'
     readonly forMs: 60000
@@ -956,7 +874,7 @@ declare const SPECS: {
     readonly title: 'Refused takeover'
     readonly fired: (database: string) => string
     readonly resolved: (database: string) => string
-    readonly remedy: 'A takeover needs three voters. See which nodes to start or add: rdb coordination:status.'
+    readonly remedy: 'rdb coordination:status shows the voters, and rdb coordination:init founds a group.'
     readonly scope: 'node'
     readonly severity: 'warning'
     readonly forMs: 60000
@@ -971,52 +889,6 @@ declare const SPECS: {
     readonly resolved: (database: string) => string
     readonly remedy: 'Compare each file with the database, and delete it when you are done.'
     readonly scope: 'node'
-    readonly severity: 'warning'
-    readonly unit: 'state'
-    readonly above: 0
-    readonly marginRatio: 0
-  }
-  readonly archiveBehind: {
-    readonly title: 'Archive behind'
-    readonly fired: (database: string) => string
-    readonly resolved: (database: string) => string
-    readonly remedy: 'Check the bucket or folder, and the AWS_* variables of the primary.'
-    readonly scope: 'node'
-    readonly severity: 'warning'
-    readonly forMs: 60000
-    readonly unit: 'state'
-    readonly above: 0
-    readonly marginRatio: 0
-  }
-  readonly longLog: {
-    readonly title: 'Long log'
-    readonly fired: (database: string) => string
-    readonly resolved: (database: string) => string
-    readonly remedy: 'End its long transactions and queries. If there are none, look at the log of the node.'
-    readonly scope: 'node'
-    readonly severity: 'warning'
-    readonly forMs: 60000
-    readonly unit: 'state'
-    readonly above: 0
-    readonly marginRatio: 0
-  }
-  readonly clientWait: {
-    readonly unit: 'ms'
-    readonly above: 1000
-    readonly marginRatio: 0.5
-    readonly forMs: 15000
-    readonly title: 'Wait for a connection'
-    readonly remedy: 'See who holds the connections in the tables clients and pools of the database reedbase. End long transactions, or allow more connections.'
-    readonly scope: 'node'
-    readonly severity: 'warning'
-  }
-  readonly databasePaused: {
-    readonly scope: 'mesh'
-    readonly forMs: number
-    readonly title: 'Paused database'
-    readonly fired: (database: string) => string
-    readonly resolved: (database: string) => string
-    readonly remedy: 'Resume it if the maintenance is over.'
     readonly severity: 'warning'
     readonly unit: 'state'
     readonly above: 0
@@ -1038,7 +910,9 @@ declare const ADMISSION_OPTIONS: {
   waitingPerClassMax: OptionRange
   agingMs: OptionRange
 }
-type AdmissionOptions = { readonly [Name in keyof typeof ADMISSION_OPTIONS]: number }
+type AdmissionOptions = {
+  readonly [Name in keyof typeof ADMISSION_OPTIONS]: number
+}
 declare const TWO_HOP_OPTIONS: {
   recomputeIntervalMs: OptionRange
   enterGainRatio: OptionRange
@@ -1049,7 +923,9 @@ declare const TWO_HOP_OPTIONS: {
   vectorAgeMsMax: OptionRange
   vectorsMax: OptionRange
 }
-type TwoHopOptions = { readonly [Name in keyof typeof TWO_HOP_OPTIONS]: number }
+type TwoHopOptions = {
+  readonly [Name in keyof typeof TWO_HOP_OPTIONS]: number
+}
 declare const HOTSPOT_OPTIONS: {
   queriesPerSecond: OptionRange
   windowMs: OptionRange
@@ -1057,7 +933,9 @@ declare const HOTSPOT_OPTIONS: {
   tablesMax: OptionRange
   shareToMoveMax: OptionRange
 }
-type HotspotOptions = { readonly [Name in keyof typeof HOTSPOT_OPTIONS]: number }
+type HotspotOptions = {
+  readonly [Name in keyof typeof HOTSPOT_OPTIONS]: number
+}
 declare const MEMBERSHIP_OPTIONS: {
   probeIntervalMs: OptionRange
   ackTimeoutMs: OptionRange
@@ -1076,7 +954,9 @@ declare const MEMBERSHIP_OPTIONS: {
   stallToleranceMs: OptionRange
   membersMax: OptionRange
 }
-type MembershipOptions = { readonly [Name in keyof typeof MEMBERSHIP_OPTIONS]: number }
+type MembershipOptions = {
+  readonly [Name in keyof typeof MEMBERSHIP_OPTIONS]: number
+}
 declare const MEMBERSHIP_PRESETS: {
   readonly lan: {}
   readonly wan: {
@@ -1111,7 +991,9 @@ declare const AFFINITY_OPTIONS: {
   timeoutMs: OptionRange
   keysMax: OptionRange
 }
-type AffinityOptions = { readonly [Name in keyof typeof AFFINITY_OPTIONS]: number }
+type AffinityOptions = {
+  readonly [Name in keyof typeof AFFINITY_OPTIONS]: number
+}
 declare const FEEDBACK_OPTIONS: {
   decayMs: OptionRange
   priorMs: OptionRange
@@ -1128,14 +1010,18 @@ declare const FEEDBACK_OPTIONS: {
   probeTimeoutMs: OptionRange
   peersMax: OptionRange
 }
-type FeedbackOptions = { readonly [Name in keyof typeof FEEDBACK_OPTIONS]: number }
+type FeedbackOptions = {
+  readonly [Name in keyof typeof FEEDBACK_OPTIONS]: number
+}
 declare const HEDGING_OPTIONS: {
   afterMs: OptionRange
   quantile: OptionRange
   requestRatio: OptionRange
   tokensMax: OptionRange
 }
-type HedgingOptions = { readonly [Name in keyof typeof HEDGING_OPTIONS]: number }
+type HedgingOptions = {
+  readonly [Name in keyof typeof HEDGING_OPTIONS]: number
+}
 declare const OUTLIER_OPTIONS: {
   consecutiveFailures: OptionRange
   intervalMs: OptionRange
@@ -1151,13 +1037,17 @@ declare const OUTLIER_OPTIONS: {
   latencyPeersMin: OptionRange
   peersMax: OptionRange
 }
-type OutlierOptions = { readonly [Name in keyof typeof OUTLIER_OPTIONS]: number }
+type OutlierOptions = {
+  readonly [Name in keyof typeof OUTLIER_OPTIONS]: number
+}
 declare const RETRY_BUDGET_OPTIONS: {
   requestRatio: OptionRange
   perSecond: OptionRange
   tokensMax: OptionRange
 }
-type RetryBudgetOptions = { readonly [Name in keyof typeof RETRY_BUDGET_OPTIONS]: number }
+type RetryBudgetOptions = {
+  readonly [Name in keyof typeof RETRY_BUDGET_OPTIONS]: number
+}
 declare const STRATEGY_NAMES: readonly [
   'nearest',
   'round-robin',
@@ -1169,7 +1059,7 @@ declare const STRATEGY_NAMES: readonly [
   'probe-pool',
 ]
 type StrategyName = (typeof STRATEGY_NAMES)[number]
-interface TableSettings {
+export interface TableSettings {
   readonly encoding?: string
   readonly delimiter?: string
   readonly quote?: '"' | "'" | 'none'
@@ -1216,32 +1106,32 @@ interface TableReport {
 }
 type TableDigest = Pick<TableReport, 'name' | 'digest'>
 declare const RESULT_FORMATS: readonly ['arrow', 'columns', 'raw', 'postgres']
-type ResultFormat = (typeof RESULT_FORMATS)[number]
-interface EngineBatch {
+export type ResultFormat = (typeof RESULT_FORMATS)[number]
+export interface EngineBatch {
   readonly bytes: Uint8Array
   readonly rows: number
   readonly rawBytes?: number
 }
-interface EngineResult {
+export interface EngineResult {
   readonly format: ResultFormat
   readonly header: Uint8Array
   readonly warnings?: readonly QueryWarning[] | undefined
   readonly batches: AsyncIterable<EngineBatch>
   position?(): string | null
 }
-type Credential = 'user' | 'token' | 'peer'
+type Credential$1 = 'user' | 'token' | 'peer'
 interface ClientRights {
   readonly client: string
-  readonly credential?: Credential
+  readonly credential?: Credential$1
   readonly application?: string
   readonly databases: Allowed
   readonly writes: boolean
   readonly monitors?: boolean
 }
-type DatabaseRole = 'primary' | 'replica'
-type EngineKind = string
-type Access = 'read' | 'write'
-interface EngineRequest {
+export type DatabaseRole = 'primary' | 'replica'
+export type EngineKind = string
+export type Access = 'read' | 'write'
+export interface EngineRequest {
   readonly sql: string
   readonly parameters: readonly QueryValue[]
   readonly signal: AbortSignal
@@ -1250,10 +1140,8 @@ interface EngineRequest {
   readonly timeZone?: string | undefined
   readonly isWrite?: boolean
   readonly dividesIntegers?: boolean | undefined
-  readonly isReadOnly?: boolean | undefined
   readonly wantsPosition?: boolean
   readonly reader?: ClientRights | undefined
-  readonly client?: object | undefined
   readonly isOwn?: boolean
 }
 interface PrimaryState {
@@ -1263,7 +1151,6 @@ interface PrimaryState {
     readonly system: string
     readonly timeline: number
   } | null
-  readonly writers?: readonly string[]
   readonly isUp: boolean
 }
 interface AskedPosition {
@@ -1275,12 +1162,10 @@ interface FailoverServer {
   isOrphaned(): boolean
   stalenessMs(): number | null
   position(): Promise<string | null>
-  nextTransaction?(): Promise<string | null>
-  followTransactions?(ask: () => Promise<string | null>): void
   handlePrimary(state: PrimaryState): void
-  followPosition(ask: (peerId?: string) => Promise<AskedPosition | null>): void
+  followPosition(ask: () => Promise<AskedPosition | null>): void
 }
-interface QueryEngine {
+export interface QueryEngine {
   readonly failover?: FailoverServer | undefined
   readonly database: string
   readonly kind: EngineKind
@@ -1297,15 +1182,7 @@ interface QueryEngine {
   onChange?(listener: () => void): () => void
   lagMs?(): number | null
   dataVersion?(): Promise<string | null>
-  readonly awaitPosition?:
-    | ((
-        position: string,
-        signal: AbortSignal,
-        read?: Pick<EngineRequest, 'sql' | 'parameters'> & {
-          readonly timeoutMs?: number
-        },
-      ) => Promise<string>)
-    | undefined
+  readonly awaitPosition?: ((position: string, signal: AbortSignal) => Promise<string>) | undefined
   readonly currentPosition?: (() => Promise<string | null>) | undefined
   readonly confirmRead?: ((signal: AbortSignal) => Promise<boolean>) | undefined
   classify(sql: string, signal?: AbortSignal): Promise<Access>
@@ -1319,13 +1196,13 @@ interface QueryEngine {
   readonly prepared?: PreparedTransactions
   close(): Promise<void>
 }
-interface PreparedTransaction {
+export interface PreparedTransaction {
   readonly name: string
   readonly sinceWallMs: number
   readonly ageMs: number
   readonly locks: readonly string[]
 }
-interface PreparedTransactions {
+export interface PreparedTransactions {
   identify(): Promise<{
     readonly store: string
     readonly isEnabled: boolean
@@ -1333,9 +1210,8 @@ interface PreparedTransactions {
   list(options?: { readonly withLocks?: boolean }): Promise<PreparedTransaction[]>
   finish(name: string, outcome: 'commit' | 'abort'): Promise<boolean>
 }
-interface BeginOptions {
+export interface BeginOptions {
   readonly isPart?: boolean
-  readonly isReadOnly?: boolean | undefined
   readonly access: Access
   readonly signal: AbortSignal
   readonly idleTimeoutMs?: number
@@ -1343,25 +1219,21 @@ interface BeginOptions {
   readonly wantsPosition?: boolean
   readonly onLost?: (error: MeshError) => void
 }
-interface EngineTransaction {
+export interface EngineTransaction {
   execute(request: EngineRequest): Promise<EngineResult>
   commit(): Promise<void>
   prepare?(name: string): Promise<void>
   position?(): string | null
   rollback(): Promise<void>
 }
-type Duration = string
-type StrategyChoice = StrategyName | (string & Record<never, never>)
-interface DatabaseSettings {
+export type Duration = string
+export type StrategyChoice = StrategyName | (string & Record<never, never>)
+export interface DatabaseSettings {
   readonly path: string
   readonly role?: DatabaseRole
   readonly failover?: 'auto' | 'manual'
   readonly sync?: 0 | 1
   readonly withoutFollower?: 'continue' | 'block'
-  readonly keep?: Duration
-  readonly keepSize?: string
-  readonly archive?: string
-  readonly archiveKeep?: string
   readonly threads?: number
   readonly memory?: string
   readonly strategy?: StrategyChoice
@@ -1379,14 +1251,16 @@ interface DatabaseSettings {
   readonly overloadLeaveMargin?: number
   readonly overloadDwell?: Duration
 }
-interface FollowedDatabaseSettings extends Omit<
+export interface FollowedDatabaseSettings extends Omit<
   DatabaseSettings,
   'path' | 'role' | 'tables' | 'strict' | 'failover' | 'sync' | 'withoutFollower'
 > {
   readonly follow: true
   readonly bandwidth?: string
+  readonly keep?: Duration
+  readonly keepSize?: string
 }
-interface EngineDatabaseSettings {
+export interface EngineDatabaseSettings {
   readonly engine: QueryEngine | string
   readonly strategy?: StrategyChoice
   readonly cpuThreshold?: number
@@ -1407,7 +1281,7 @@ type Group<Options, Elsewhere extends string = never> = {
     number | Duration
 }
 type WeightName = keyof RoutingOptions & `adaptive${string}`
-interface RoutingSettings {
+export interface RoutingSettings {
   readonly adaptive?: {
     readonly [
       Name in WeightName as Name extends `adaptive${infer Rest}` ? Uncapitalize<Rest> : never
@@ -1423,7 +1297,7 @@ interface RoutingSettings {
   readonly retries?: Group<RetryBudgetOptions>
   readonly hotspots?: Group<HotspotOptions, 'queriesPerSecond'>
 }
-interface NodeSettings {
+export interface NodeSettings {
   readonly name?: string
   readonly dataDir?: string
   readonly listen?: string
@@ -1434,7 +1308,9 @@ interface NodeSettings {
   readonly cluster?: string
   readonly allowPeers?: readonly string[]
   readonly denyPeers?: readonly string[]
-  readonly peers?: { readonly [Action in PeerAction]?: Allowed } & {
+  readonly peers?: {
+    readonly [Action in PeerAction]?: Allowed
+  } & {
     readonly messages?: MessageRules
   }
   readonly coordination?: string
@@ -1442,7 +1318,6 @@ interface NodeSettings {
   readonly insecure?: boolean
   readonly datacenter?: string
   readonly rack?: string
-  readonly role?: 'auto' | 'data' | 'witness' | 'application'
   readonly labels?: Readonly<Record<string, string | number | boolean>> | readonly string[]
   readonly capacity?: number
   readonly price?: {
@@ -1488,7 +1363,9 @@ interface NodeSettings {
   readonly routing?: RoutingSettings
   readonly membership?: {
     readonly preset?: MembershipPreset
-  } & { readonly [Name in keyof MembershipOptions as WithoutUnit<Name>]?: number | Duration }
+  } & {
+    readonly [Name in keyof MembershipOptions as WithoutUnit<Name>]?: number | Duration
+  }
   readonly http?: {
     readonly listen?: string
     readonly tokenFile?: string
@@ -1539,19 +1416,19 @@ interface NodeSettings {
   readonly logLevel?: 'debug' | 'info' | 'warn' | 'error'
   readonly logFormat?: 'auto' | 'pretty' | 'json'
 }
-interface Log {
+export interface Log {
   debug(fields: object, message: string): void
   info(fields: object, message: string): void
   warn(fields: object, message: string): void
   error(fields: object, message: string): void
   child(fields: object): Log
 }
-interface EngineContext {
+export interface EngineContext {
   readonly database: string
   readonly settings: unknown
   readonly log: Log
 }
-type EngineFactory = (context: EngineContext) => Promise<QueryEngine>
+export type EngineFactory = (context: EngineContext) => Promise<QueryEngine>
 interface AlertView {
   readonly rule: string
   readonly severity: AlertSeverity
@@ -1572,7 +1449,6 @@ interface LoadView {
   readonly memoryPercent: number
   readonly inFlight: number
   readonly overloaded: boolean
-  readonly isRecovering?: true
   readonly drill: boolean
 }
 interface PartitionEventView {
@@ -1617,9 +1493,8 @@ interface NameConflictEventView {
   readonly keeper: string | null
   readonly others: readonly string[]
 }
-interface MemberEventView {
+export interface MemberEventView {
   readonly type: MemberEventType
-  readonly isApplication?: true
   readonly atWallMs: number
   readonly record: MemberRecordView
   readonly name: string
@@ -1636,14 +1511,13 @@ interface LocalHealthView {
   readonly score: number
   readonly max: number
 }
-interface MemberView {
+export interface MemberView {
   readonly record: MemberRecordView
   readonly name: string
   readonly local: boolean
   readonly state: MemberState
   readonly stateSinceWallMs: number
   readonly suspectedBy: readonly string[]
-  readonly isDispensable?: true
   readonly status: PeerStatus
   readonly latency: LatencySummary | null
   readonly load:
@@ -1666,7 +1540,6 @@ interface GroupVoterView {
   readonly isLeader: boolean
   readonly isLocal: boolean
   readonly problem?: string
-  readonly hasLostLog?: true
   readonly tcpMultiaddrs?: readonly string[]
 }
 interface EtcdView {
@@ -1728,17 +1601,6 @@ interface ReplicationView {
   readonly problem: CopyProblemView | null
   readonly takeover?: TakeoverView | undefined
   readonly unmerged?: readonly string[] | undefined
-  readonly archive?: ArchiveView | undefined
-}
-interface ArchiveView {
-  readonly url: string
-  readonly hasState: boolean
-  readonly ageMs: number
-  readonly sentBytes: number
-  readonly problem: {
-    readonly reason: string
-    readonly nextStep: string
-  } | null
 }
 interface TakeoverView {
   readonly failover: 'auto' | 'manual'
@@ -1756,9 +1618,6 @@ interface LocalCopyView {
   readonly lagMs: number | null
   readonly problem?: CopyProblemView | null
   readonly replication?: ReplicationView
-  readonly writeProblem?: CopyProblemView
-  readonly longLogBytes?: number
-  readonly followsWrites?: true
   readonly handover?: string
 }
 interface RefusedPrimaryView {
@@ -1768,57 +1627,18 @@ interface RefusedPrimaryView {
   readonly reason: string
   readonly nextStep: string
 }
-interface ListedServerView extends NodeView {
-  readonly database: string
-  readonly ready: boolean
-  readonly nextStep: string | null
-}
-interface NodeView {
-  readonly name: string
-  readonly peerId: string
-  readonly type: 'local' | 'remote'
-  readonly isListed?: true
-  readonly beside?: {
-    readonly name: string
-    readonly peerId: string
-  }
-  readonly state: MemberState
-  readonly status: PeerStatus
-  readonly statusReason: string | null
-  readonly role: string
-  readonly citus?: 'coordinator' | 'worker' | undefined
-  readonly lagMs: number | null
-  readonly cpuPercent: number | null
-  readonly memoryPercent: number | null
-  readonly inFlight: number | null
-  readonly overloaded: boolean
-  readonly drill: boolean
-  readonly expected?: ReportedForecast
-  readonly latencyMs: number | null
-  readonly lastCheckWallMs: number | null
-  readonly timedOut?: boolean
-  readonly replication?: ReplicationView
-  readonly notes?: readonly string[]
-}
 interface LocalDoubtView {
   readonly database: string
   readonly count: number
   readonly ageMs: number
   readonly reason: string
 }
-interface PauseView {
-  readonly database: string
-  readonly untilWallMs: number
-  readonly waiting: number
-}
 interface MonitoredStatus {
   readonly state: MemberState
   readonly uptimeMs: number
   readonly databases: readonly LocalCopyView[]
-  readonly listedServers?: readonly ListedServerView[]
   readonly refusedPrimaries?: readonly RefusedPrimaryView[]
   readonly transactionsInDoubt?: readonly LocalDoubtView[]
-  readonly pauses?: readonly PauseView[]
   readonly load: LoadView
   readonly members: Readonly<Record<MemberState, number>>
   readonly localHealth: LocalHealthView
@@ -1826,7 +1646,6 @@ interface MonitoredStatus {
   readonly quorum: QuorumStatusView
   readonly coordination?: GroupView | null
   readonly etcd?: EtcdView['etcd'] | null
-  readonly tokenProblem?: string
 }
 interface SettingsStatusView {
   readonly version: number
@@ -1854,7 +1673,7 @@ interface RollingRestartView {
     readonly problem: string | null
   }>
 }
-interface NodeStatusView extends MonitoredStatus {
+export interface NodeStatusView extends MonitoredStatus {
   readonly peerId: string
   readonly name: string
   readonly nameConflict: boolean
@@ -1875,12 +1694,12 @@ interface NodeStatusView extends MonitoredStatus {
   readonly settings?: SettingsStatusView
   readonly counters: Readonly<Record<string, number>>
 }
-interface LeaseHolder {
+export interface LeaseHolder {
   readonly peerId: string
   readonly name: string
   readonly purpose: string
 }
-interface LeaseView {
+export interface LeaseView {
   readonly name: string
   readonly token: number
   readonly holder: LeaseHolder
@@ -1897,7 +1716,7 @@ interface QueuePosition {
   readonly waitingMax: number
   readonly refusal: Exclude<ShedReason, 'displaced'> | null
 }
-interface ExplainView {
+export interface ExplainView {
   readonly database: string
   readonly access: 'read' | 'write' | 'unknown'
   readonly tables: readonly string[]
@@ -1937,7 +1756,7 @@ interface ExplainView {
   readonly candidates: readonly ExplainCandidateView[]
   readonly omitted: number
 }
-interface ExplainCandidateView extends Omit<CandidateExplanation, 'verdict'> {
+export interface ExplainCandidateView extends Omit<CandidateExplanation, 'verdict'> {
   readonly isLocal: boolean
   readonly place: string
   readonly role: string
@@ -1960,7 +1779,7 @@ interface RoutingEventView {
   readonly database: string | null
   readonly table: string | null
 }
-interface FailoverPart {
+export interface FailoverPart {
   readonly kind: 'writes' | 'leadership' | 'lease' | 'sessions' | 'reads'
   readonly name: string | null
   readonly to: readonly string[]
@@ -1974,7 +1793,7 @@ interface Account {
   readonly hasFailed: boolean
   readonly parts: readonly FailoverPart[]
 }
-interface FailoverEventView extends Omit<Account, 'parts'> {
+export interface FailoverEventView extends Omit<Account, 'parts'> {
   readonly type: 'failover'
   readonly atWallMs: number
   readonly reason: string
@@ -1985,11 +1804,11 @@ interface FailoverEventView extends Omit<Account, 'parts'> {
   readonly notMoved: readonly FailoverPart[]
   readonly omitted: number
 }
-type EventView =
+export type EventView =
   | MemberEventView
   | MeshEventView
   | { readonly type: Later; readonly atWallMs: number; readonly reason: string }
-type MeshEventView =
+export type MeshEventView =
   | RestartEventView
   | PartitionEventView
   | QuorumEventView
@@ -2007,7 +1826,7 @@ interface RestartEventView {
   readonly restarted: number
   readonly nodes: number
 }
-interface InvitationView {
+export interface InvitationView {
   readonly id: string
   readonly invitation: string | null
   readonly command: readonly string[] | null
@@ -2015,19 +1834,19 @@ interface InvitationView {
   readonly expiresWallMs: number
   readonly isLocalOnly: boolean
 }
-interface JoinView {
+export interface JoinView {
   readonly peerId: string
   readonly name: string
   readonly address: string
   readonly members: number
 }
-interface LeaseOptions {
+export interface LeaseOptions {
   readonly ttlMs?: number
   readonly waitMs?: number
   readonly purpose?: string
   readonly signal?: AbortSignal
 }
-interface Lease {
+export interface Lease {
   readonly name: string
   readonly token: number
   readonly signal: AbortSignal
@@ -2035,7 +1854,7 @@ interface Lease {
   release(): Promise<void>
   abandon(): void
 }
-interface LeaseService {
+export interface LeaseService {
   acquire(name: string, options?: LeaseOptions): Promise<Lease>
   list(): Promise<readonly LeaseView[]>
 }
@@ -2043,11 +1862,11 @@ interface ReloadReport {
   readonly changed: readonly string[]
   readonly needsRestart: readonly string[]
 }
-interface FollowOptions extends Omit<FollowedDatabaseSettings, 'follow'> {
+export interface FollowOptions extends Omit<FollowedDatabaseSettings, 'follow'> {
   readonly reset?: boolean
   readonly signal?: AbortSignal
 }
-interface MeshNode {
+export interface MeshNode {
   readonly peerId: string
   readonly name: string
   readonly tcpMultiaddrs: readonly string[]
@@ -2084,34 +1903,34 @@ interface MeshNode {
   stop(reason: string): Promise<void>
   readonly done: Promise<void>
 }
-interface MetricSettings {
+export interface MetricSettings {
   readonly name: string
   readonly help: string
   readonly labelNames?: readonly string[]
 }
-interface HistogramSettings extends MetricSettings {
+export interface HistogramSettings extends MetricSettings {
   readonly buckets?: readonly number[]
 }
-type MetricLabels = Readonly<Record<string, string>>
-interface ApplicationCounter {
+export type MetricLabels = Readonly<Record<string, string>>
+export interface ApplicationCounter {
   increase(by?: number, labels?: MetricLabels): void
 }
-interface ApplicationGauge {
+export interface ApplicationGauge {
   set(value: number, labels?: MetricLabels): void
 }
-interface ApplicationHistogram {
+export interface ApplicationHistogram {
   observe(value: number, labels?: MetricLabels): void
 }
-interface ApplicationMetrics {
+export interface ApplicationMetrics {
   counter(settings: MetricSettings): ApplicationCounter
   gauge(settings: MetricSettings): ApplicationGauge
   histogram(settings: HistogramSettings): ApplicationHistogram
 }
-interface OperatedNode extends MeshNode {
+export interface OperatedNode extends MeshNode {
   readonly http: string | null
   readonly metrics: ApplicationMetrics
 }
-interface NodeAdditions {
+export interface NodeAdditions {
   readonly log?: Log
   readonly engines?: Readonly<Record<string, EngineFactory>>
   readonly strategies?: Readonly<Record<string, StrategyFactory>>
@@ -2120,17 +1939,17 @@ export declare function createNode(
   settings?: NodeSettings,
   additions?: NodeAdditions,
 ): Promise<OperatedNode>
-interface ScoreContext extends Omit<RankContext, 'random' | 'places'> {
+export interface ScoreContext extends Omit<RankContext, 'random' | 'places'> {
   readonly inFlight: number
 }
-type PeerScore = (peer: PeerView, context: ScoreContext) => number
+export type PeerScore = (peer: PeerView, context: ScoreContext) => number
 export declare function createScoringStrategy(name: string, scoreOf: PeerScore): RoutingStrategy
-type RowsColumnType = 'boolean' | 'bigint' | 'double' | 'text' | 'timestamp' | 'blob'
-interface RowsColumn {
+export type RowsColumnType = 'boolean' | 'bigint' | 'double' | 'text' | 'timestamp' | 'blob'
+export interface RowsColumn {
   readonly name: string
   readonly type: RowsColumnType
 }
-type RowsValue =
+export type RowsValue =
   | Exclude<
       ResultValue,
       | readonly ResultValue[]
@@ -2144,108 +1963,6 @@ export declare function createRowsResult(
   rows: Iterable<readonly RowsValue[]> | AsyncIterable<readonly RowsValue[]>,
 ): EngineResult & {
   readonly format: 'columns'
-}
-export type {
-  Access,
-  ApplicationCounter,
-  ApplicationGauge,
-  ApplicationHistogram,
-  ApplicationMetrics,
-  BeginOptions,
-  BroadcastResult,
-  CandidateExplanation,
-  CandidatePrice,
-  Client,
-  ClientMessages,
-  ConnectOptions,
-  DatabaseRole,
-  DatabaseSettings,
-  Duration,
-  EngineBatch,
-  EngineContext,
-  EngineDatabaseSettings,
-  EngineFactory,
-  EngineKind,
-  EngineRequest,
-  EngineResult,
-  EngineTransaction,
-  ErrorCode,
-  ErrorEntry,
-  EventView,
-  ExplainCandidateView,
-  ExplainView,
-  FailedAttempt,
-  FailoverEventView,
-  FailoverPart,
-  FollowOptions,
-  FollowedDatabaseSettings,
-  HistogramSettings,
-  InvitationView,
-  IsolationLevel,
-  JoinView,
-  JsonOptions,
-  Lease,
-  LeaseHolder,
-  LeaseOptions,
-  LeaseService,
-  LeaseView,
-  Log,
-  MemberEventType,
-  MemberEventView,
-  MemberState,
-  MemberView,
-  MeshEventView,
-  MeshNode,
-  MessageHandler,
-  MessageOptions,
-  Messages,
-  MetricLabels,
-  MetricSettings,
-  NodeAdditions,
-  NodeMessages,
-  NodeSettings,
-  NodeStatusView,
-  OperatedNode,
-  PeerFeedback,
-  PeerScore,
-  PeerView,
-  PlainValue,
-  PreparedTransaction,
-  PreparedTransactions,
-  Priority,
-  QueryEngine,
-  QueryOptions,
-  QueryResult,
-  QueryTrailer,
-  QueryValue,
-  QueryWarning,
-  Random,
-  RankContext,
-  Ranking,
-  ReceivedMessage,
-  RequestOptions,
-  ResultBatch,
-  ResultColumn,
-  ResultFormat,
-  ResultValue,
-  RoutePrice,
-  RouteReport,
-  RouteWishes,
-  RoutingOptions,
-  RoutingSettings,
-  RoutingStrategy,
-  RowsColumn,
-  RowsColumnType,
-  RowsValue,
-  ScoreContext,
-  Site,
-  StrategyChoice,
-  StrategyFactory,
-  TableSettings,
-  Transaction,
-  TransactionOptions,
-  TransactionQueryOptions,
-  TypedValue,
 }
 /** A value that a later version may add to those that a program reads. */
 export type Later = string & Record<never, never>

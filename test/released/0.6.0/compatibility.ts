@@ -1,6 +1,6 @@
 /**
- * Compares today's types with those of 8058bb09. The type checker refuses this file when a program that
- * was written against 8058bb09 would not compile.
+ * Compares today's types with those of 0.6.0. The type checker refuses this file when a program that
+ * was written against 0.6.0 would not compile.
  */
 import type * as today from 'reedbase-mesh'
 import type * as released from './types.ts'
@@ -52,7 +52,6 @@ export type Written = [
   Fits<released.FollowOptions, today.FollowOptions>,
   Fits<released.FollowedDatabaseSettings, today.FollowedDatabaseSettings>,
   Fits<released.PreparedTransactions, today.PreparedTransactions>,
-  Fits<released.RollingRestartOptions, today.RollingRestartOptions>,
 ]
 export type FieldsWritten = [
   Knows<released.ConnectOptions, Required<today.ConnectOptions>>,
@@ -82,7 +81,6 @@ export type FieldsWritten = [
   Knows<released.JsonOptions, Required<today.JsonOptions>>,
   Knows<released.FollowOptions, Required<today.FollowOptions>>,
   Knows<released.FollowedDatabaseSettings, Required<today.FollowedDatabaseSettings>>,
-  Knows<released.RollingRestartOptions, Required<today.RollingRestartOptions>>,
 ]
 
 /** Today's mesh gives these, and programs read them. */
@@ -135,10 +133,6 @@ export type Read = [
   Fits<today.FailoverEventView, released.FailoverEventView>,
   Fits<today.FailoverPart, released.FailoverPart>,
   Fits<today.QueryWarning, released.QueryWarning>,
-  Fits<today.AnswerEstimate, released.AnswerEstimate>,
-  Fits<today.ForceLeaveView, released.ForceLeaveView>,
-  Fits<today.RollingRestarts, released.RollingRestarts>,
-  Fits<today.RollingRestartView, released.RollingRestartView>,
 ]
 
 export type Called = [

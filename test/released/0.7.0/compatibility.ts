@@ -1,6 +1,6 @@
 /**
- * Compares today's types with those of ebb01667. The type checker refuses this file when a program that
- * was written against ebb01667 would not compile.
+ * Compares today's types with those of 0.7.0. The type checker refuses this file when a program that
+ * was written against 0.7.0 would not compile.
  */
 import type * as today from 'reedbase-mesh'
 import type * as released from './types.ts'
@@ -48,6 +48,11 @@ export type Written = [
   Fits<released.MessageHandler, today.MessageHandler>,
   Fits<released.LeaseOptions, today.LeaseOptions>,
   Fits<released.TableSettings, today.TableSettings>,
+  Fits<released.JsonOptions, today.JsonOptions>,
+  Fits<released.FollowOptions, today.FollowOptions>,
+  Fits<released.FollowedDatabaseSettings, today.FollowedDatabaseSettings>,
+  Fits<released.PreparedTransactions, today.PreparedTransactions>,
+  Fits<released.RollingRestartOptions, today.RollingRestartOptions>,
 ]
 export type FieldsWritten = [
   Knows<released.ConnectOptions, Required<today.ConnectOptions>>,
@@ -74,6 +79,10 @@ export type FieldsWritten = [
   Knows<released.RequestOptions, Required<today.RequestOptions>>,
   Knows<released.LeaseOptions, Required<today.LeaseOptions>>,
   Knows<released.TableSettings, Required<today.TableSettings>>,
+  Knows<released.JsonOptions, Required<today.JsonOptions>>,
+  Knows<released.FollowOptions, Required<today.FollowOptions>>,
+  Knows<released.FollowedDatabaseSettings, Required<today.FollowedDatabaseSettings>>,
+  Knows<released.RollingRestartOptions, Required<today.RollingRestartOptions>>,
 ]
 
 /** Today's mesh gives these, and programs read them. */
@@ -121,6 +130,15 @@ export type Read = [
   Fits<today.InvitationView, released.InvitationView>,
   Fits<today.JoinView, released.JoinView>,
   Fits<today.MeshNode, released.MeshNode>,
+  Fits<today.CandidatePrice, released.CandidatePrice>,
+  Fits<today.RoutePrice, released.RoutePrice>,
+  Fits<today.FailoverEventView, released.FailoverEventView>,
+  Fits<today.FailoverPart, released.FailoverPart>,
+  Fits<today.QueryWarning, released.QueryWarning>,
+  Fits<today.AnswerEstimate, released.AnswerEstimate>,
+  Fits<today.ForceLeaveView, released.ForceLeaveView>,
+  Fits<today.RollingRestarts, released.RollingRestarts>,
+  Fits<today.RollingRestartView, released.RollingRestartView>,
 ]
 
 export type Called = [
@@ -129,5 +147,6 @@ export type Called = [
   Fits<typeof today.createRowsResult, typeof released.createRowsResult>,
   Fits<typeof today.createScoringStrategy, typeof released.createScoringStrategy>,
   Fits<typeof today.typed, typeof released.typed>,
+  Fits<typeof today.toJson, typeof released.toJson>,
   Fits<typeof today.ERRORS, typeof released.ERRORS>,
 ]
