@@ -872,3 +872,79 @@ describe('the data folder and the archive of 0.7.0, whose node was killed', () =
     await expectTablesOf('0.7.0', node)
   })
 })
+
+describe('the data folder and the archive of 0.8.0, whose node was killed', () => {
+  const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM sales'
+  let node: UnpackedFolder
+  let client: pg.Client
+  let untouched: string
+  let place: EmptyPlace
+
+  beforeAll(async () => {
+    node = await UnpackedFolder.unpack('0.8.0', '2027-01-04')
+    untouched = await unpackArchive('0.8.0', node)
+    // The follower's record is signed, so its port cannot be replaced by a free one.
+    place = await EmptyPlace.open(23_810)
+    await replaceInFile(join(node.dataDir, 'start.json'), { ':23800': ':0', ':23802': ':0' })
+    await node.rdb('db:measure:restart')
+    const status = (await node.json('status')) as NodeStatusView
+    client = new pg.Client(`postgres://mesh@${status.postgres}/shop`)
+    await client.connect()
+  })
+  afterAll(async () => {
+    try {
+      await client.end()
+    } finally {
+      await node.close().finally(() => place.close())
+    }
+  })
+
+  it('has the primary shop, with the sale that was still in its log, and its position', async () => {
+    await client.query("SET reedbase.after = '16754143167802015303/1/0/9'")
+    expect((await client.query(totals)).rows).toEqual([{ n: '61', sum: '2000.00' }])
+  })
+
+  it('keeps the foreign key and the sequence of the renamed table', async () => {
+    const sale = 'INSERT INTO sales (customer, amount) VALUES ($1, 1) RETURNING id'
+    await expect(client.query(sale, [99])).rejects.toMatchObject({
+      constraint: 'order_has_customer',
+    })
+    const { rows } = await client.query<{ id: string }>(sale, [1])
+    expect(Number(rows[0]?.id)).toBeGreaterThan(100)
+  })
+
+  it('warns of the total in the last row of the folder ledger', async () => {
+    const result = await node.query('ledger', 'SELECT sum(amount)::VARCHAR AS sum FROM costs')
+    expect(await collect(result.rows())).toHaveLength(1)
+    expect(result.warnings).toMatchObject([{ table: 'costs' }])
+  })
+
+  it('remembers that basel-b has left', async () => {
+    expect(await node.rows('reedbase', 'SELECT name, state FROM members ORDER BY name')).toEqual([
+      { name: 'basel-a', state: 'alive' },
+      { name: 'basel-b', state: 'left' },
+    ])
+  })
+
+  it('lists and verifies the five states of the archive', async () => {
+    const { stdout } = await runRdb(['archive:list', untouched, '--json'])
+    expect(JSON.parse(stdout)).toMatchObject([{ database: 'shop', moments: { length: 5 } }])
+    expect(await runRdb(['archive:verify', untouched])).toMatchObject({ code: 0 })
+  })
+
+  it.each([
+    ['first', '2027-01-04T19:42:47Z', { n: 100n, sum: '5050.00' }],
+    ['second', '2027-01-04T19:43:21Z', { n: 60n, sum: '1830.00' }],
+  ])('restores the %s moment of the archive', async (name, at, expected) => {
+    const file = join(dirname(node.dataDir), `${name}.duckdb`)
+    expect(await runRdb(['archive:restore', untouched, file, '--at', at])).toMatchObject({
+      code: 0,
+    })
+    await node.rdb('db:register', name, file, '--no-save')
+    expect(await node.rows(name, totals)).toEqual([expected])
+  })
+
+  it('has every table and column that queries of 0.8.0 name', async () => {
+    await expectTablesOf('0.8.0', node)
+  })
+})

@@ -263,6 +263,10 @@ export const CODECS = {
     (bytes) => present(position.decodeCommits(bytes)),
     (commits) => Buffer.from(position.encodeCommits(commits)),
   ),
+  standbys: codec(
+    (bytes) => present({ answer: position.decodeStandbys(text(bytes)) }),
+    ({ answer }) => Buffer.from(position.encodeStandbys(answer)),
+  ),
   'consensus frame': codec(consensus.decodeConsensusFrame, ({ group, frame }) => {
     if (frame === null) throw new Error('the kind of the frame is unknown')
     return consensus.encodeConsensusFrame(group, frame)

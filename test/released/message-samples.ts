@@ -277,6 +277,9 @@ export const SAMPLES: Samples = {
     'next-transaction',
     `${system}/2/0/16B3748`,
     `commits:${system}/2/0/16B3748:0/16B3000:750`,
+    `fate:${system}/2/0/16B3748`,
+    'staleness:2000',
+    'standbys',
   ].map((about) => ({ database, about })),
   position: [`${system}/2/0/16B3748`],
   'commit question': [
@@ -289,6 +292,11 @@ export const SAMPLES: Samples = {
   commits: [
     { flushed: 0x1_016b_3748n, isSlowToFlush: true, ids: [750n, 752n] },
     { flushed: 0x16b_3748n, isSlowToFlush: false, ids: [] },
+  ],
+  standbys: [
+    { answer: 'none' },
+    { answer: { flushed: 0x1_016b_3748n, confirmed: 0x16b_3000n, isStalled: true } },
+    { answer: { flushed: 0x16b_3748n, confirmed: 0x16b_3748n, isStalled: false } },
   ],
   'consensus frame': everyForm(anyFrame).map((frame) => ({ group: 'ab'.repeat(16), frame })),
   'coordination command': everyForm(anyCommand),
@@ -351,6 +359,10 @@ export const SAMPLES: Samples = {
     },
     { kind: 'server', server: { allowsLongReads: true } },
     { kind: 'server', server: { allowsLongReads: false } },
+    {
+      kind: 'taken',
+      taken: { id: 1, database: { name: `${system}/orders`, oid: '16384' }, reported: new Map() },
+    },
   ],
   'copy request': [
     framed({ id: 1, database, type: 'state', held: stamp, holdMs: 500, missed: [{ ...block }] }),

@@ -12,6 +12,7 @@ export const RELEASED_COMMITS: Readonly<Record<string, string>> = {
   '0.5.0': '22cec691b72f9577e5bf51bb721158f4481ad4c0',
   '0.6.0': '5471482ecbd26acaf1e390c28693a4c3f20769d9',
   '0.7.0': '8058bb09f9e3b60df2d346225d1c6f6fbac23671',
+  '0.8.0': '11bf883effd163f6a9e301d5d6ea107c7b65ae66',
 }
 export const RELEASED_VERSIONS = Object.keys(RELEASED_COMMITS)
 

@@ -303,6 +303,11 @@ export async function wireSamples(): Promise<WireSample[]> {
       decode: (bytes) => decodePacket(bytes, verifier),
     },
     {
+      name: 'datagram packet with a probation',
+      encode: () => encodePacket({ ...ping, probation: { leftMs: 30_000, evidence: 'silent' } }),
+      decode: (bytes) => decodePacket(bytes, verifier),
+    },
+    {
       name: 'padded ping',
       encode: () => padPacket(encodePacket(ping), 200),
       decode: (bytes) => decodePacket(bytes, verifier),
