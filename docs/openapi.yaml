@@ -1,7 +1,7 @@
 openapi: 3.1.0
 info:
   title: ReedBase Mesh, HTTP beside a node
-  version: 0.8.0
+  version: 0.9.0
   summary: Health, queries, views, events and metrics of one node.
   description: |
     Served on 127.0.0.1:7480 unless `http.listen` says otherwise; `rdb status` shows where. On loopback a request must name loopback in its Host

@@ -73,7 +73,7 @@ spec:
         # A keyring that others may read is refused, and a mounted secret is one; it is copied once, since rotations change it in place. The volume's own
         # folder belongs to the cluster, so the node has one of its own in it.
         - name: folders
-          image: reedbase-mesh:0.8.0
+          image: reedbase-mesh:0.9.0
           # This runs again whenever the pod's sandbox is made anew, with the volumes as they were.
           command:
             - sh
@@ -92,7 +92,7 @@ spec:
             - { name: run, mountPath: /run/reedbase }
       containers:
         - name: node
-          image: reedbase-mesh:0.8.0
+          image: reedbase-mesh:0.9.0
           args:
             - start
             - --name=$(POD_NAME)

@@ -24,14 +24,14 @@ spec:
       initContainers:
         # A node refuses a keyring that others may read, as a mounted secret is.
         - name: keyring
-          image: reedbase-mesh:0.8.0
+          image: reedbase-mesh:0.9.0
           command:
             [sh, -ec, 'install -d -m 0700 /data/node; install -m 0600 /secrets/keyring /data/node']
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: secrets, mountPath: /secrets, readOnly: true }
         - name: node
-          image: reedbase-mesh:0.8.0
+          image: reedbase-mesh:0.9.0
           # This makes it a sidecar, which outlives the application.
           restartPolicy: Always
           args:
