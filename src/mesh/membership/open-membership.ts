@@ -211,7 +211,6 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
         clock,
         reached: () => reachedMembers(table),
         isAllowed: access.isAllowed,
-        hasKey: () => mesh.clusterKeys.length > 0,
       }),
       retryMsMax: options.seedRetryMaxMs,
       selfPeerId: mesh.peerId,

@@ -101,6 +101,24 @@ describe('a node without seeds', () => {
   })
 })
 
+describe('a node with the same key at the address of a member that has left', () => {
+  it('stays alone, and the member returns at another address', async () => {
+    const port = portOf(third)
+    await end(third, 'SIGTERM')
+    const args = [...quick, '--listen', `127.0.0.1:${port}`]
+    const stranger = await mesh.start('stranger', { args })
+    await stranger.ready()
+    await until('the visit', async () =>
+      (await first.logOfThisLife()).includes('a different node answers at the remembered address'),
+    )
+    expect(await stranger.members()).toMatchObject([{ name: 'stranger' }])
+    third = await restart(third, '0')
+    await mesh.untilAllSee([first, second, third])
+    expect(await stranger.members()).toMatchObject([{ name: 'stranger' }])
+    await end(stranger, 'SIGTERM')
+  })
+})
+
 describe('two members with the same name', () => {
   it('get distinct shown names, and the first owner keeps the plain name over a restart', async () => {
     const [older, other] = [first, second]

@@ -1,4 +1,4 @@
-/** Nodes that share a key become one mesh. `SEED=7` runs one schedule, and `SEEDS=1000` more. */
+/** A mesh heals, and takes in no other mesh. `SEED=7` runs one schedule, and `SEEDS=1000` more. */
 import { expect, it } from 'vitest'
 import { runsOf } from '../../support/sweeps.ts'
 import { runSchedule } from './schedule.ts'
@@ -7,7 +7,7 @@ import { addressOf, World, type Process } from './world.ts'
 const HOUR_MS = 3_600_000
 const { SEED, SEEDS = runsOf(300) } = process.env
 
-it('running nodes meet within 30 s if one knows an address of the other', async () => {
+it('running nodes meet within 30 s if one knows the other, and two meshes stay apart', async () => {
   const seeds = SEED ? [Number(SEED)] : Array.from({ length: Number(SEEDS) }, (_, seed) => seed)
   const stories = []
   for (const seed of seeds) stories.push(await runSchedule(seed))
@@ -33,10 +33,34 @@ it('a whole mesh dials nobody, and a removed member is not looked for', async ()
   const { nodes, visitsIn } = await startMesh(3)
   expect(await visitsIn(120_000)).toEqual([])
   await nodes[2]!.stop()
-  expect(await visitsIn(30_000)).toContain(addressOf(3))
+  expect(await visitsIn(30_000)).toContainEqual(expect.stringContaining(addressOf(3)))
   nodes[1]!.remove(nodes[2]!.folder.peerId)
   await visitsIn(1_000)
   expect(await visitsIn(120_000)).toEqual([])
+})
+
+it('a node that has missed a removal draws in nobody at that address', async () => {
+  const { world, nodes } = await startMesh(3)
+  const [first, second, third] = nodes as [Process, Process, Process]
+  await second.stop()
+  await third.stop()
+  first.remove(third.folder.peerId)
+  const stranger = world.start(world.newFolder(), 3, [])
+  const returned = world.start(second.folder, 2, [1])
+  await world.pass(60_000)
+  expect(returned.visits).toContainEqual(expect.stringContaining(addressOf(3)))
+  expect(first.machine.stateOf(second.folder.peerId)).toBe('alive')
+  expect(stranger.machine.members().length).toBe(0)
+})
+
+it('an empty machine that replaces the seed is taken in, also after a removal', async () => {
+  const { world, nodes } = await startMesh(3)
+  const [seed, second] = nodes as [Process, Process, Process]
+  await seed.stop()
+  second.remove(seed.folder.peerId)
+  const replacement = world.start(world.newFolder(), 1, [])
+  await world.pass(30_000)
+  expect(replacement.machine.aliveCount).toBe(2)
 })
 
 it('an address is tried ever more rarely after its first hour', async () => {
@@ -60,7 +84,7 @@ it('application nodes that have come and gone cost few dials, and push out no ot
   }
   await visitsIn(70_000)
   const visits = await visitsIn(60_000)
-  expect(visits).toContain(addressOf(3))
+  expect(visits).toContainEqual(expect.stringContaining(addressOf(3)))
   expect(visits.length).toBeLessThanOrEqual(25)
 }, 120_000)
 

@@ -149,7 +149,7 @@ export class Process {
       ...{ ...common, seeds, target: null, retryMsMax: 30_000, selfPeerId: peerId },
       ...knownMembers({
         ...{ members: machine, memory, reached: () => machine.members(), clock },
-        ...{ isAllowed: () => true, hasKey: () => true },
+        isAllowed: () => true,
       }),
       dial: async (to) => (this.visits.push(to), (await this.#dial(to)).folder.peerId),
       sync: (other) => this.#sync(other),

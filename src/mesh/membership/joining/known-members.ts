@@ -13,6 +13,7 @@ const APPLICATIONS_MAX = 4
 
 export interface AbsentMember {
   readonly peerId: string
+  /** Multiaddrs that end with the PeerId, so that the handshake refuses any other node. */
   readonly addresses: readonly string[]
   readonly absentMs: number
 }
@@ -34,7 +35,6 @@ export interface KnownMembersDeps {
   readonly reached: () => readonly Member[]
   readonly memory: Pick<MemberMemory, 'known' | 'formerApplications'>
   readonly isAllowed: (peerId: string) => boolean
-  readonly hasKey: () => boolean
   readonly clock: Pick<Clock, 'nowMs'>
 }
 
@@ -59,7 +59,7 @@ export function knownMembers(deps: KnownMembersDeps): KnownMembers {
 }
 
 function absentMembers(deps: KnownMembersDeps): AbsentMember[] {
-  const { members, memory, isAllowed, hasKey, clock } = deps
+  const { members, memory, isAllowed, clock } = deps
   const listed = deps.reached().flatMap((member) => {
     const { state, stateSinceMs, removedBy, signed, isDispensable = false } = member
     const absentMs = clock.nowMs() - stateSinceMs
@@ -78,9 +78,8 @@ function absentMembers(deps: KnownMembersDeps): AbsentMember[] {
     .filter(({ isApplication }) => !isApplication || ++applications <= APPLICATIONS_MAX)
     .map(({ peerId, tcpMultiaddrs, absentMs }) => ({
       peerId,
-      // Whoever has the key belongs to the mesh, also with an emptied data folder. Without a key,
-      // the next node on that port may be of another mesh.
-      addresses: hasKey() ? tcpMultiaddrs.map(withoutPeerId) : tcpMultiaddrs,
+      // The next node at a freed address may belong to another mesh, even if it has the same key.
+      addresses: tcpMultiaddrs.map((address) => `${withoutPeerId(address)}/p2p/${peerId}`),
       absentMs,
     }))
 }

@@ -1,6 +1,7 @@
 /**
  * Joins the mesh, and keeps it one. Two running nodes meet within 30 s if either knows an address
- * of the other: as a seed, or as a member that it has seen in the last hour.
+ * of the other: as a seed, or as a member that it has seen in the last hour. Any node with the key
+ * may answer at a seed, but only the member itself at a remembered address.
  *
  * So each round visits (visits.ts) all those addresses that lead to no present member. It does not
  * matter whether the member has failed or left, since it may be back without a way to find this
@@ -42,7 +43,7 @@ export class Seeds {
   readonly #visits: Visits
   readonly #warnings: JoinWarnings
   readonly #seeds: Contact[] = []
-  /** The visits under way, by their first addresses. A slow one holds up no other. */
+  /** The visits under way, by their addresses. A slow one holds up no other. */
   readonly #running = new Set<string>()
   /** When each absent member was last visited. */
   #visitedMs = new Map<string, number>()
@@ -141,7 +142,7 @@ export class Seeds {
 
   /** Returns null if the contact is being visited already. */
   #visit(contact: Contact, manner: Manner): Promise<boolean> | null {
-    const [key = ''] = contact.addresses
+    const key = contact.addresses.join()
     if (this.#running.has(key)) return null
     this.#running.add(key)
     return this.#visits.visit(contact, manner).finally(() => this.#running.delete(key))

@@ -68,6 +68,8 @@ export class Visits {
   readonly #signal: AbortSignal
   readonly #warnings: JoinWarnings
   readonly #occupants = new RecentMap<string, Occupant>(ADDRESSES_MAX)
+  /** The addresses of absent members at which another node has been reported. */
+  readonly #takenOver = new RecentMap<string, true>(ADDRESSES_MAX)
   readonly counters = { doorsTried: 0, doorsAnswered: 0 }
 
   constructor(deps: VisitsDeps, signal: AbortSignal, warnings: JoinWarnings) {
@@ -158,6 +160,8 @@ export class Visits {
     } catch (error) {
       const { code, nextStep } =
         error instanceof MeshError ? error : { code: undefined, nextStep: undefined }
+      if (error instanceof MeshError && error.details['isOtherNode'] === true)
+        this.#logTakenOver(contact, address)
       const isSilentSeed = kind === 'seed' && code === 'ERR_PEER_UNREACHABLE'
       this.#logFailure(
         contact,
@@ -178,6 +182,17 @@ export class Visits {
     for (const address of addresses)
       this.#occupants.set(address, { peerId, run: runOf(peerId), untilMs })
     if (peerId === selfPeerId && !isNamed) contact.isSelf = true
+  }
+
+  /** Tells once why a node at a member's former address stays out. Freed addresses are no fault. */
+  #logTakenOver({ kind }: Contact, address: string): void {
+    const { log, memberAt } = this.#deps
+    if (kind === 'seed' || memberAt(address) !== undefined || this.#takenOver.get(address)) return
+    this.#takenOver.set(address, true)
+    log.info(
+      { seed: address },
+      `a different node answers at the remembered address ${address}, so this node does not join it; if it belongs to this mesh, start it with --seed or --join`,
+    )
   }
 
   /** Warns only while the node is alone, and of what a person must mend: a seed, or the key. */

@@ -87,6 +87,7 @@ function explainConnection(errors: readonly Error[], target: string): Explanatio
     return {
       code,
       message: `Another node answers at ${target}: its PeerId is not the one asked for.`,
+      details: { isOtherNode: true },
     }
   const why = [...new Set(errors.map(describe))].join('; ')
   return { code, message: `${target} cannot be reached: ${why}.` }
