@@ -151,7 +151,7 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
       expect((await judge.port.ask('INSERT INTO u (n) VALUES (7)')).code).toBe('428C9')
     }))
 
-  it('refuses the field 0 of split_part, and a text that is no label of an enum', () =>
+  it('refuses a text that is no label of an enum', () =>
     withJudge(server, async (judge) => {
       await judge.prepare(`CREATE TYPE mood AS ENUM ('sad', 'glad');
         CREATE TABLE t (m mood, s text, n int); INSERT INTO t VALUES ('sad', 'a,b', 0), (NULL, NULL, 0)`)
@@ -162,8 +162,6 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
         "SELECT count(*) FROM t WHERE m = 'glad'",
       )
       for (const [sql, code] of [
-        ["SELECT split_part('a,b', ',', 0)", '22023'],
-        ["SELECT split_part(s, ',', n) FROM t", '22023'],
         ["SELECT count(*) FROM t WHERE m = 'mad'", '22P02'],
         ["SELECT count(*) FROM t WHERE 'mad' <> m", '22P02'],
         ["SELECT count(*) FROM t WHERE m IN ('sad', 'mad')", '22P02'],
@@ -171,6 +169,24 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
       ] as const)
         for (const side of [judge.postgres, judge.port])
           expect.soft((await side.ask(sql)).code, sql).toBe(code)
+    }))
+
+  it("answers as DuckDB for a stray label of DuckDB's own enum, and for the field 0", () =>
+    withJudge(server, async ({ port }) => {
+      await port.require(`CREATE TABLE t AS SELECT 0 AS n, 'a,b' AS s,
+        unnest(['sad', 'sad', 'glad'])::ENUM('sad', 'glad') AS m; CREATE VIEW v AS FROM t`)
+      for (const [sql, value, warning] of [
+        ["SELECT count(*) FROM t WHERE m IN ('sad', 'mad')", '2', /no label/],
+        ["SELECT count(*) FROM v WHERE 'mad' <> m", '3', /no label/],
+        ["SELECT count(*) FROM t WHERE m = ANY (ARRAY['glad', 'mad'])", '1', /^/],
+        ["SELECT count(CASE m WHEN 'mad' THEN 1 END) FROM t", '0', /no label/],
+        ["SELECT count(*) FROM t WHERE split_part(s, ',', 0) = ''", '3', /field 0/],
+        ["SELECT count(*) FROM t WHERE split_part(s, ',', n) = ''", '3', /^/],
+      ] as const) {
+        const answer = await port.ask(sql)
+        expect.soft(answer, sql).toMatchObject({ rows: [[value]] })
+        expect.soft(JSON.stringify(answer), sql).toMatch(warning)
+      }
     }))
 
   it('translates statements that are too long for the parser', () =>

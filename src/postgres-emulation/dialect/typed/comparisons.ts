@@ -89,8 +89,14 @@ export function asLabels(values: readonly Value[], isOrdering: boolean, context:
       engine.includes(sqlString(value.constant.text))
     if (isOrdering && !isLabel) throw new NotPostgres('a text that is no label')
     const text = convert(value, TEXT, context)
+    const isStray = !isLabel && !context.isStored
     // The cast fails for a text that is no label, where DuckDB would only find it unequal.
-    const isCast = isOrdering || (!isLabel && !context.isStored)
+    const isCast = isOrdering || (isStray && typed.type.refusesOtherLabels === true)
+    if (isStray && !isCast)
+      context.warns(
+        'a text that is no label of the enum equals no value, and PostgreSQL would refuse it',
+        'Check the spelling of the label, or cast the column to text.',
+      )
     return isCast ? { sql: `cast_to_type(${text.sql}, ${typed.sql})`, type: typed.type } : text
   })
 }

@@ -24,6 +24,8 @@ export interface SqlType {
   readonly size?: number | undefined
   /** The length of a `varchar(n)` or `char(n)` column, which its check enforces. */
   readonly checkedLength?: number | undefined
+  /** Whether an enum column was defined in PostgreSQL's SQL, and not in DuckDB's own. */
+  readonly refusesOtherLabels?: boolean | undefined
   /** Whether COLLATE has named "C", in which only ASCII has letters. Absent without COLLATE. */
   readonly hasAsciiCase?: boolean | undefined
 }
@@ -188,7 +190,8 @@ export function typeOfColumn(engine: string, declared?: DeclaredType): SqlType {
     const digits = { whole: precision - scale, scale }
     return { name: 'numeric', digits, size: precision, hasOtherText: engine === UNBOUNDED_NUMERIC }
   }
-  if (engine.startsWith('ENUM')) return { name: 'enum', engine }
+  if (engine.startsWith('ENUM'))
+    return { name: 'enum', engine, refusesOtherLabels: declared !== undefined }
   if (engine === 'BIT') return { name: 'bit' }
   if (engine === 'JSON') return { name: declared?.name === 'jsonb' ? 'jsonb' : 'json' }
   if (engine === 'VARCHAR') {

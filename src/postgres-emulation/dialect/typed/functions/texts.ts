@@ -23,14 +23,16 @@ function substring({ args, context }: Call): string {
 }
 
 /** DuckDB splits at each character if the delimiter is empty, and has an empty field 0. */
-function splitPart({ args }: Call): string {
+function splitPart({ args, context }: Call): string {
   const [, delimiter, position] = args
+  if (position.constant && Number(position.constant.text) === 0)
+    context.warns(
+      'split_part() gives an empty text for the field 0, and PostgreSQL would refuse it',
+      'Count the fields from 1.',
+    )
   const mayBeEmpty = (delimiter.constant?.text ?? '') === ''
-  const mayBeZero = Number(position.constant?.text ?? 0) === 0
-  const part = `split_part($1, ${mayBeEmpty ? "CASE WHEN $2 = '' THEN chr(0) ELSE $2 END" : '$2'}, $3)`
-  const isZero = '$3 = 0 AND $1 IS NOT NULL AND $2 IS NOT NULL'
-  const checked = `CASE WHEN ${isZero} THEN error('field position must not be zero') ELSE ${part} END`
-  return fill(mayBeZero ? checked : part, ...args.map(({ sql }) => sql))
+  const separator = mayBeEmpty ? "CASE WHEN $2 = '' THEN chr(0) ELSE $2 END" : '$2'
+  return fill(`split_part($1, ${separator}, $3)`, ...args.map(({ sql }) => sql))
 }
 
 function concat({ name, args, context }: Call): string {
