@@ -8,6 +8,10 @@ import { doubtError } from '../query-protocol/core/warnings.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { RouteHints } from '../sql/hints.ts'
 import { OLDER_ROWS } from '../query-protocol/core/older-rows.ts'
+import { SCHEMA_CHANGE } from '../query-protocol/core/schema-warning.ts'
+
+/** The kinds of warnings that are no doubts about data files. */
+const ACCEPTED_KINDS: readonly string[] = [OLDER_ROWS.kind, SCHEMA_CHANGE]
 
 type StrictEngine = Pick<QueryEngine, 'isStrict'> | undefined
 
@@ -29,7 +33,7 @@ export async function refuseDoubts(
 ): Promise<void> {
   const [first, ...others] = (response.warnings ?? []).filter(
     ({ table, kind }) =>
-      kind !== OLDER_ROWS.kind && (strict === true || engine?.isStrict?.(table) === true),
+      !ACCEPTED_KINDS.includes(kind) && (strict === true || engine?.isStrict?.(table) === true),
   )
   if (first === undefined) return
   await response.batches[Symbol.asyncIterator]().return?.()

@@ -3,7 +3,7 @@
  * engine reads the foreign keys from it.
  */
 
-const RECORD_START = '{"postgres":'
+export const RECORD_START = '{"postgres":'
 
 /** Finds a table's comment by its schema and name. Data files have no record, and are not read. */
 export const TABLE_RECORD_QUERY = `SELECT comment FROM duckdb_tables()

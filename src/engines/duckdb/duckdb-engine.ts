@@ -16,6 +16,7 @@ import {
   type Statement,
   readOnlyError,
 } from '../engine.ts'
+import { NO_WARNINGS, type QueryWarning } from '../../query-protocol/core/warnings.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { readOnlyTransactionError, replicaError } from '../engine-errors.ts'
 import type { EncodedStart } from '../result-stream.ts'
@@ -33,7 +34,8 @@ import type { TableDigest, TableReport } from '../file-tables.ts'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
 import { kindOfWrite } from './file/schema-changes.ts'
 import type { NamedSql } from './names/released-names.ts'
-import { resultOf, withWarnings } from './results/engine-result.ts'
+import { resultOf, withSchemaWarnings, withWarnings } from './results/engine-result.ts'
+import { withShownComments } from './schema/shown-comments.ts'
 import { ResultEncoder } from './results/result-encoder.ts'
 import { isReadOnlyViolation, readFailure } from './sql-error.ts'
 import { type Inspection, isShort, type StatementClassifier } from './statements/classifier.ts'
@@ -224,7 +226,8 @@ export class Engine implements DuckDbEngine {
 
   async #inspect(asked: EngineRequest): Promise<[Inspection, NamedRequest]> {
     const inspection = await this.#classifier.inspect(asked.sql, asked.signal)
-    const sql = inspection.isDescription === true ? describedSql(asked.sql) : asked.sql
+    const text = inspection.isDescription === true ? describedSql(asked.sql) : asked.sql
+    const sql = this.#isFile && inspection.access === 'read' ? withShownComments(text) : text
     return [inspection, { ...asked, ...(await this.#classifier.name(sql)), inspection }]
   }
 
@@ -299,11 +302,12 @@ export class Engine implements DuckDbEngine {
       // Only a read that comes again is worth listing the tables, which a migration keeps changing.
       const options = { isWhole, schema: isProven ? schema : null, onBegun }
       let encoder: ResultEncoder
+      let warnings = NO_WARNINGS
       if (writer === null) {
         const opening = plan ?? (await openingOf(run, request, options))
         if (plan === undefined) plans?.set(request.sql, opening)
         encoder = new ResultEncoder((await openAs(run, request, opening, options)).result, run)
-      } else encoder = await this.#openAsWriter(run, request, access, writer)
+      } else [encoder, warnings] = await this.#openAsWriter(run, request, access, writer)
       if (isProven && schema !== this.writers.schema) {
         await run.end()
         return await this.#execute(request, execution)
@@ -315,7 +319,8 @@ export class Engine implements DuckDbEngine {
       if (writer !== null && mayBeQuick && start.complete) await noteWrite(outline, writer, run)
       if (writer !== null) await run.commit(this.writers, writer)
       held?.release()
-      return withWarnings(respond([start, encoder]), request.inspection, held, ofText)
+      const result = withSchemaWarnings(respond([start, encoder]), warnings)
+      return withWarnings(result, request.inspection, held, ofText)
     } catch (error) {
       throw await fail(error)
     } finally {
@@ -465,17 +470,17 @@ export class Engine implements DuckDbEngine {
       await this.#checkViews(statement, request, schema)
       const held = tables?.held
       const ofText = held && (await this.#judgeText(statement, request, held))
-      const encoder =
-        writer === null
-          ? new ResultEncoder(
-              (await openStatement(statement, request, { isWhole: false, schema: null })).result,
-              statement,
-            )
-          : await this.#openAsWriter(statement, request, access, writer)
+      let encoder: ResultEncoder
+      let warnings = NO_WARNINGS
+      if (writer === null) {
+        const opened = await openStatement(statement, request, { isWhole: false, schema: null })
+        encoder = new ResultEncoder(opened.result, statement)
+      } else [encoder, warnings] = await this.#openAsWriter(statement, request, access, writer)
       const start = await encoder.start()
       if (start.complete) await statement.end()
       else statement.markStreaming()
-      return withWarnings(resultOf(statement, start, encoder, fail), inspection, held, ofText)
+      const result = withSchemaWarnings(resultOf(statement, start, encoder, fail), warnings)
+      return withWarnings(result, inspection, held, ofText)
     } catch (error) {
       throw await fail(error)
     }
@@ -492,11 +497,11 @@ export class Engine implements DuckDbEngine {
     request: NamedRequest,
     access: Access,
     writer: Writer,
-  ): Promise<ResultEncoder> {
+  ): Promise<[ResultEncoder, readonly QueryWarning[]]> {
     const marks = readMarks(request.sql)
     const effect = access === 'read' ? 'read' : kindOfWrite(request) === 'rows' ? 'rows' : 'schema'
     if (effect === 'schema') this.#hiddenCheckpoints.handleDefinition(request.sql)
-    const { result, hiddenColumns } = await runAsWriter(
+    const { result, hiddenColumns, warnings } = await runAsWriter(
       writer,
       { ...request, outline: request.inspection.outline, effect, marks },
       {
@@ -509,7 +514,7 @@ export class Engine implements DuckDbEngine {
           ),
       },
     )
-    return new ResultEncoder(result, run, hiddenColumns)
+    return [new ResultEncoder(result, run, hiddenColumns), warnings]
   }
 
   async #describe(run: Pick<QueryRun, 'call' | 'end'>, text: NamedRequest): Promise<EngineResult> {

@@ -37,7 +37,7 @@ const OUTLINE_FIELDS = {
   tables: 'table_name comment sql',
   views: 'view_name sql',
   indexes: 'table_name index_name is_unique expressions',
-  sequences: 'sequence_name cycle sql',
+  sequences: 'sequence_name cycle comment sql',
 }
 
 /** Lists all objects briefly, and no columns or constraints. */

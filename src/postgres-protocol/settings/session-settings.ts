@@ -32,6 +32,7 @@ import { startSettings } from './start-settings.ts'
 import { dateStyle, readMs } from './value-forms.ts'
 import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
 import { OLDER_ROWS } from '../../query-protocol/core/older-rows.ts'
+import { SCHEMA_CHANGE } from '../../query-protocol/core/schema-warning.ts'
 
 /** The access that a session currently has at the local copy of its database. */
 export interface CopyAccess {
@@ -202,6 +203,8 @@ export class SessionSettings {
     return warnings.flatMap((warning) => {
       if (warning.kind === OLDER_ROWS.kind)
         return this.warningsOf([{ message: OLDER_ROWS.message, hint: OLDER_ROWS.nextStep }])
+      if (warning.kind === SCHEMA_CHANGE)
+        return this.warningsOf([{ message: warning.message, hint: warning.nextStep ?? '' }])
       return level === 'warning' || level === 'error' ? [] : [warningNotice(warning)]
     })
   }

@@ -128,6 +128,14 @@ export function changedTriggers(
   ]
 }
 
+/** Without an index, DuckDB updates rows in place, and the triggers cannot tell which changed. */
+export function unindexedWarning(table: TableName, { name, reference }: Constraint): string {
+  return (
+    `foreign key "${name}" of table "${table.name}" has lost its unique index: ` +
+    `"${reference?.table.name}" now accepts duplicates, and updates that swap its keys`
+  )
+}
+
 /** Returns the name of a trigger that each enforced key has. */
 export function insertTriggerName(table: TableName, constraint: Constraint): string {
   return triggerName('child insert', table, constraint)

@@ -139,6 +139,18 @@ export function isSameTable(one: TableName, other: TableName): boolean {
   return isSameName(one.schema, other.schema) && isSameName(one.name, other.name)
 }
 
+/** Whether the parts of a name in a statement stand for this object of a top-level schema. */
+export function isNamed(
+  database: string,
+  { schema, name }: TableName,
+  path: readonly string[],
+): boolean {
+  const [last = '', qualifier = 'main', first = database] = path.toReversed()
+  if (path.length > 3 || !isSameName(first, database)) return false
+  const isDatabase = path.length === 2 && schema === 'main' && isSameName(qualifier, database)
+  return isSameName(name, last) && (isSameName(schema, qualifier) || isDatabase)
+}
+
 export function isSameList(one: readonly string[], other: readonly string[]): boolean {
   return one.length === other.length && one.every((name, at) => isSameName(name, other[at] ?? ''))
 }

@@ -14,7 +14,11 @@ const FAMILY = `CREATE TABLE parents (id serial PRIMARY KEY, name text UNIQUE);
     id int GENERATED ALWAYS AS IDENTITY, parent int CONSTRAINT has_parent REFERENCES parents
       ON DELETE CASCADE, note text);
   INSERT INTO parents DEFAULT VALUES; INSERT INTO children (parent) VALUES (1)`
-const SEQUENCES = 'SELECT sequence_name FROM duckdb_sequences() ORDER BY 1'
+/** Omits the sequences that dropped columns have left, which give way to new ones. */
+const SEQUENCES = 'SELECT sequence_name FROM duckdb_sequences() WHERE comment IS NULL ORDER BY 1'
+const ORDERS = 'CREATE TABLE t (id serial, n int); INSERT INTO t (n) VALUES (1), (2)'
+const NEXT_ID = 'INSERT INTO t (n) VALUES (3) RETURNING id'
+const NUMBERED = "CREATE TABLE t (id bigint DEFAULT nextval('t_id_seq'), n int)"
 const KEYS = "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'f'"
 const TRIGGERS = 'SELECT count(*), count(*) FILTER (len(columns) > 0) FROM duckdb_triggers()'
 
@@ -43,6 +47,20 @@ async function define(sql: string): Promise<void> {
 async function own(sql: string, client = library): Promise<string> {
   const rows = await collect((await client.query(sql, { database })).rows())
   return rows.map((row) => Object.values(row).join('|')).join()
+}
+
+async function warningsOf(sql: string, client: Client): Promise<string> {
+  const result = await client.query(sql, { database })
+  await collect(result.rows())
+  return result.warnings.map(({ message }) => message).join()
+}
+
+async function noticesOf(sql: string): Promise<string> {
+  const messages: unknown[] = []
+  const listen = ({ message }: { message?: string | undefined }): number => messages.push(message)
+  postgres.on('notice', listen)
+  await define(sql).finally(() => postgres.off('notice', listen))
+  return messages.join()
 }
 
 async function inTransaction(client: Client, statements: readonly string[]): Promise<void> {
@@ -133,7 +151,7 @@ afterAll(async () => {
 })
 
 describe.each(Object.entries(INTERFACES))('through %s', (_, change) => {
-  it('drops sequences and keys with their tables', async () => {
+  it('gives up sequences and keys with their tables', async () => {
     await define(FAMILY)
     await change('DROP TABLE parents CASCADE')
     expect([await own(SEQUENCES), await port(KEYS)]).toEqual(['children_id_seq', ''])
@@ -145,6 +163,23 @@ describe.each(Object.entries(INTERFACES))('through %s', (_, change) => {
     )
     await change('DROP TABLE children', 'DROP TABLE parents')
     expect([await own(SEQUENCES), await own(TRIGGERS)]).toEqual(['', '0|0'])
+  })
+
+  it('continues the ids of a rebuilt table, and drops its sequence on request', async () => {
+    await define(ORDERS)
+    await change('DROP TABLE t', 'CREATE SEQUENCE IF NOT EXISTS t_id_seq', NUMBERED)
+    expect(await own(NEXT_ID)).toBe('3')
+    await change('DROP TABLE t', 'DROP SEQUENCE t_id_seq')
+    await define(ORDERS)
+    await change('DROP TABLE t', 'DROP SEQUENCE t_id_seq')
+    expect(await own('SELECT count(*) FROM duckdb_sequences()')).toBe('0')
+  })
+
+  it('lets a left sequence give way to a new one, and to DROP SCHEMA', async () => {
+    await define(`${ORDERS}; CREATE SCHEMA other; CREATE TABLE other.t (id serial)`)
+    await change('DROP TABLE t', 'CREATE SEQUENCE t_id_seq', NUMBERED)
+    expect(await own(NEXT_ID)).toBe('1')
+    await change('DROP TABLE other.t', 'DROP SCHEMA other')
   })
 
   it('keeps keys and sequences through new names', async () => {
@@ -166,7 +201,7 @@ describe.each(Object.entries(INTERFACES))('through %s', (_, change) => {
     expect([await own(SEQUENCES), await own(TRIGGERS)]).toEqual(['', '0|0'])
   })
 
-  it('drops sequences and keys with their columns', async () => {
+  it('gives up sequences and keys with their columns', async () => {
     await define(FAMILY)
     await change('ALTER TABLE children DROP id', 'ALTER TABLE children DROP COLUMN parent')
     expect([await own(SEQUENCES), await port(KEYS), await own(TRIGGERS)]).toEqual([
@@ -174,6 +209,79 @@ describe.each(Object.entries(INTERFACES))('through %s', (_, change) => {
       '',
       '0|0',
     ])
+  })
+})
+
+const WARNERS: ReadonlyArray<readonly [string, (sql: string) => Promise<string>]> = [
+  ['the library', (sql) => warningsOf(sql, library)],
+  ['another node', (sql) => warningsOf(sql, forwarding)],
+  [
+    'a strict transaction at another node',
+    (sql) =>
+      forwarding.transaction(database, async (transaction) => {
+        const result = await transaction.query(`/*+ rdb: strict */ ${sql}`)
+        await collect(result.rows())
+        return result.warnings.map(({ message }) => message).join()
+      }),
+  ],
+  ['the port', noticesOf],
+  [
+    "the port in DuckDB's dialect",
+    (sql) => noticesOf(`SET reedbase.dialect = 'duckdb'; ${sql}; RESET reedbase.dialect`),
+  ],
+]
+
+describe.each(WARNERS)('warnings through %s', (_, warnings) => {
+  it.each([
+    ['CREATE SEQUENCE IF NOT EXISTS t_id_seq', /"t_id_seq" .* continues/, '3'],
+    ['CREATE SEQUENCE t_id_seq', /"t_id_seq" .* replaces/, '1'],
+  ])('say what %s does to a left sequence', async (sql, warning, next) => {
+    await define(ORDERS)
+    await send('DROP TABLE t')
+    expect(await warnings(sql)).toMatch(warning)
+    expect(await warnings('CREATE SEQUENCE IF NOT EXISTS t_id_seq')).toBe('')
+    expect(await own("SELECT nextval('t_id_seq')")).toBe(next)
+  })
+
+  it('name a key that loses its unique index, and stays', async () => {
+    await define(`CREATE TABLE p (id serial, a int); CREATE UNIQUE INDEX one ON p (a);
+      CREATE TABLE c (a int CONSTRAINT up REFERENCES p (a) ON UPDATE CASCADE);
+      INSERT INTO p (a) VALUES (1), (2); INSERT INTO c VALUES (1)`)
+    expect(await warnings('DROP INDEX one')).toMatch(/"up" of table "c" has lost its unique index/)
+    expect(await port('INSERT INTO c VALUES (9)')).toBe('23503 up')
+    expect(await warnings('CREATE UNIQUE INDEX one ON p (a)')).toBe('')
+    expect(await port('UPDATE p SET a = 3 - a')).toBe('0A000 up')
+  })
+})
+
+describe('a left sequence', () => {
+  beforeEach(async () => {
+    await define(ORDERS)
+    await send('DROP TABLE t')
+  })
+
+  it.each([
+    'CREATE TABLE t (id serial, n int)',
+    'CREATE TABLE t (n int); ALTER TABLE t ADD id int GENERATED ALWAYS AS IDENTITY',
+    `CREATE TABLE u (id serial, n int); ALTER TABLE u RENAME TO t;
+      ALTER SEQUENCE u_id_seq RENAME TO t_id_seq`,
+  ])('gives its name to %s', async (sql) => {
+    expect(await noticesOf(sql)).toMatch(/"t_id_seq" .* replaces/)
+    expect([await own(NEXT_ID), await own(SEQUENCES)]).toEqual(['1', 't_id_seq'])
+  })
+
+  it('stays once a table uses it again', async () => {
+    await send(NUMBERED, 'ALTER TABLE t RENAME TO u')
+    await expect(own('CREATE SEQUENCE t_id_seq')).rejects.toThrow('already exists')
+    await define('CREATE TABLE t (id serial)')
+    expect(await own(SEQUENCES)).toBe('t_id_seq1')
+    expect(await own('INSERT INTO u (n) VALUES (3) RETURNING id')).toBe('3')
+  })
+
+  it("gives way to the port's DROP SCHEMA", async () => {
+    await define('CREATE SCHEMA other; CREATE TABLE other.t (id serial)')
+    await send('DROP TABLE other.t')
+    expect(await port('DROP SCHEMA other')).toBe('')
   })
 })
 
@@ -264,10 +372,10 @@ it.each([
   expect(await own(SEQUENCES)).toBe('t_id_seq')
 })
 
-it('drops a sequence whose name is in use only in another schema', async () => {
+it('gives up a sequence whose name is in use only in another schema', async () => {
   await define('CREATE SCHEMA other; CREATE TABLE t (id serial); CREATE TABLE other.t (id serial)')
   await send('DROP TABLE other.t')
-  expect(await own('SELECT schema_name FROM duckdb_sequences()')).toBe('main')
+  expect(await own('SELECT schema_name FROM duckdb_sequences() WHERE comment IS NULL')).toBe('main')
   await send('DROP SCHEMA other')
 })
 
@@ -288,7 +396,7 @@ it('keeps a sequence that differs from the outdated record of an earlier release
   const record = await own("SELECT comment FROM duckdb_tables() WHERE table_name = 't'")
   await send(
     'DROP TABLE t',
-    'CREATE SEQUENCE IF NOT EXISTS t_id_seq',
+    'CREATE SEQUENCE t_id_seq',
     "CREATE TABLE t (id int DEFAULT nextval('t_id_seq'))",
     `COMMENT ON TABLE t IS '${record}'`,
     'DROP TABLE t',
@@ -426,10 +534,36 @@ it.each(Object.entries(INTERFACES))('keeps the record under a comment by %s', as
   await define(FAMILY)
   await change(`COMMENT ON TABLE Children IS 'Ann''s "kids"'`)
   expect(await port(COMMENT)).toBe(`Ann's "kids"`)
+  expect(await own("SELECT comment FROM duckdb_tables() WHERE table_name = 'children'")).toBe(
+    `Ann's "kids"`,
+  )
   await change('COMMENT ON TABLE main.children IS NULL')
   expect(await port(COMMENT)).toBe('none')
   expect(await port(KEYS)).toContain('REFERENCES parents(id)')
   expect(await port('INSERT INTO children (id) VALUES (7)')).toMatch(/^428C9/)
+})
+
+it("shows a comment in DuckDB's lists, while the port still reads the record", async () => {
+  await define(`${FAMILY}; CREATE TABLE "Quoted" (id int GENERATED ALWAYS AS IDENTITY, n int)`)
+  await send("COMMENT ON TABLE children IS 'mine'", "COMMENT ON TABLE Quoted IS 'mine'")
+  for (const source of [
+    'comment FROM duckdb_tables',
+    't.comment FROM (VALUES (1)), system.main.duckdb_tables() t',
+    'duckdb_tables.comment FROM duckdb_tables()',
+    'comment FROM (FROM duckdb_tables())',
+    'table_comment FROM information_schema.tables',
+  ])
+    expect.soft(await own(`SELECT ${source} WHERE table_name = 'children'`), source).toBe('mine')
+  const atFollower = '/*+ rdb: local-only */ SELECT DISTINCT comment FROM duckdb_tables()'
+  await expect
+    .poll(() => own(atFollower, forwarding), { timeout: 20_000 })
+    .toMatch(/(?:^|,)mine(?:,|$)/)
+  expect(await port("SELECT comment FROM duckdb_tables() WHERE table_name = 'Quoted'")).toBe('mine')
+  expect(await port('INSERT INTO "Quoted" (id) VALUES (7)')).toMatch(/^428C9/)
+  expect(await port('DELETE FROM quoted')).toMatch(/^(?:42P01|0A000)/)
+  await define('ALTER TABLE children ALTER note TYPE varchar(9)')
+  expect(await port('INSERT INTO children (parent) VALUES (9)')).toBe('23503 has_parent')
+  expect(await port(KEYS)).toContain('REFERENCES parents(id)')
 })
 
 it('stores a plain comment, and a whole record, as it is', async () => {
@@ -454,9 +588,7 @@ describe.each([
       CREATE TABLE c (a int, b int, CONSTRAINT up FOREIGN KEY (b, a) REFERENCES p ("b c", a))`),
   )
 
-  it('is dropped only with the key', async () => {
-    await expect(change('DROP INDEX one')).rejects.toThrow(/cannot drop index/i)
-    expect(await port('DROP INDEX one')).toMatch(/^2BP01/)
+  it('takes the key along under CASCADE', async () => {
     await change('DROP INDEX one CASCADE')
     expect([await port(KEYS), await own(TRIGGERS)]).toEqual(['', '0|0'])
   })
@@ -510,18 +642,18 @@ it('tells a key from other columns by a name outside of ASCII', async () => {
 })
 
 it('reaches a follower, and survives a kill', async () => {
-  await define(`${FAMILY}; CREATE TABLE gone (id serial)`)
+  await define(`${FAMILY}; CREATE TABLE gone (id serial); INSERT INTO gone DEFAULT VALUES`)
   await inTransaction(library, ['ALTER TABLE parents RENAME TO p', 'DROP TABLE gone'])
   await expect
     .poll(
       () =>
         own(
-          `/*+ rdb: local-only */ SELECT (${SEQUENCES} DESC LIMIT 1), count(*) FROM duckdb_sequences(), p`,
+          `/*+ rdb: local-only */ SELECT (${SEQUENCES} DESC LIMIT 1), count(comment) FROM duckdb_sequences(), p`,
           forwarding,
         ),
       { timeout: 20_000 },
     )
-    .toBe('parents_id_seq|2')
+    .toBe('parents_id_seq|1')
   await Promise.all([postgres.end(), library.close()])
   primary.child.kill('SIGKILL')
   await primary.exited
@@ -532,4 +664,5 @@ it('reaches a follower, and survives a kill', async () => {
   ])
   expect(await port('INSERT INTO children (parent) VALUES (9)')).toBe('23503 has_parent')
   expect(await port('INSERT INTO p DEFAULT VALUES RETURNING id')).toBe('2')
+  expect(await own("SELECT nextval('gone_id_seq')")).toBe('2')
 })

@@ -1,5 +1,6 @@
 /** Runs a statement of a write transaction between the checks for its conflicts. */
 import duckdb from '@duckdb/node-bindings'
+import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
 import { mayReadOwnRows, withRowsReadFirst } from '../statements/own-rows.ts'
 import { guardLocks, lockRows, prepareLocks } from './row-locks.ts'
 import type { Writer, WriterStatement } from './writer.ts'
@@ -14,15 +15,19 @@ export interface WriterRun {
   ): Promise<{ result: duckdb.Result; type: duckdb.StatementType }>
 }
 
-/**
- * Returns the result, whose last `hiddenColumns` are not for the client.
- * @throws MeshError ERR_TRANSACTION_CONFLICT, ERR_SQL; the engine's own error
- */
+export interface WriterResult {
+  readonly result: duckdb.Result
+  /** The number of columns at the end of the result that are not for the client. */
+  readonly hiddenColumns: number
+  readonly warnings: readonly QueryWarning[]
+}
+
+/** @throws MeshError ERR_TRANSACTION_CONFLICT, ERR_SQL; the engine's own error */
 export async function runAsWriter(
   writer: Writer,
   statement: WriterStatement,
   run: WriterRun,
-): Promise<{ readonly result: duckdb.Result; readonly hiddenColumns: number }> {
+): Promise<WriterResult> {
   const { sql, effect, marks } = statement
   const { changes, checkLocks, locking, readsOwnRows } = await run.call(async () => {
     const changes = await writer.beforeStatement(statement)
@@ -39,7 +44,7 @@ export async function runAsWriter(
       throw writer.explain(error, sql)
     })
   if (effect !== 'read') writer.afterStatement(statement, duckdb.rows_changed(result))
-  if (change !== null) await run.call(() => change.finish())
+  const warnings = change === null ? [] : await run.call(() => change.finish())
   // DuckDB has filled a new column by an UPDATE of its own, which sees only the snapshot.
   if (effect === 'schema' && type === duckdb.StatementType.MULTI)
     await run.call(() =>
@@ -47,5 +52,5 @@ export async function runAsWriter(
     )
   if (checkLocks !== null) await run.call(checkLocks)
   if (locking !== null) await run.call(() => lockRows(writer, locking, result))
-  return { result, hiddenColumns: locking?.tables.length ?? 0 }
+  return { result, hiddenColumns: locking?.tables.length ?? 0, warnings }
 }

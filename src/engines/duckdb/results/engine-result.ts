@@ -1,4 +1,5 @@
 /** Builds the result that the engine returns for a statement. */
+import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import type { TextNotices } from '../../files/doubts/text-doubts.ts'
 import type { HeldTables } from '../../files/tables/held-tables.ts'
@@ -17,6 +18,13 @@ export function withWarnings(
   if (references === null || isDescription === true) return result
   const warnings = held?.warnings(references, ofText)
   return warnings === undefined ? result : { ...result, warnings }
+}
+
+export function withSchemaWarnings(
+  result: EngineResult,
+  warnings: readonly QueryWarning[],
+): EngineResult {
+  return warnings.length === 0 ? result : { ...result, warnings }
 }
 
 /** Builds the result of a started statement. Its batches end the run, however they end. */

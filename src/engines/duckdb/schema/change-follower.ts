@@ -6,6 +6,7 @@ import { readChangeTarget } from './change-target.ts'
 import { FollowedChange, type FollowUp } from './followed-change.ts'
 import { followComment } from './followed-comment.ts'
 import { KeyTriggers } from './key-triggers.ts'
+import { dropLeftInSchema, freeSequenceName } from './left-sequences.ts'
 import { StoredSchema } from './stored-schema.ts'
 
 export class ChangeFollower {
@@ -32,6 +33,14 @@ export class ChangeFollower {
     this.#database ??= String(await this.#query('SELECT system.main.current_database()'))
     const stored = new StoredSchema(this.#database, this.#query, run)
     if (target.isComment) return await followComment(stored, target.path)
+    if (target.isCreate) {
+      const warnings = await freeSequenceName(stored, target)
+      return { finish: () => Promise.resolve(warnings) }
+    }
+    if (target.kind === 'SCHEMA' && !target.isCascade) {
+      await dropLeftInSchema(stored, target)
+      return null
+    }
     return await FollowedChange.begin(stored, this.#triggers, target)
   }
 

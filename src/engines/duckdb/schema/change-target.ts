@@ -1,4 +1,4 @@
-/** Reads which object a statement of DuckDB drops, replaces, alters or comments on. */
+/** Reads which object a statement of DuckDB creates, drops, replaces, alters or comments on. */
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 import { stringValue } from '../../../sql/quoting.ts'
 import { explainPrefix } from '../statements/statement-policy.ts'
@@ -10,6 +10,10 @@ export interface ChangeTarget {
   readonly path: readonly string[]
   readonly isAlter: boolean
   readonly isComment: boolean
+  /** Only a sequence is a target when it is created, because a left one may have its name. */
+  readonly isCreate: boolean
+  /** Whether the statement says IF NOT EXISTS. */
+  readonly mayExist: boolean
   readonly isRename: boolean
   readonly isReplace: boolean
   /** Whether the object or one of its columns is dropped, replaced, renamed or hidden. */
@@ -17,7 +21,7 @@ export interface ChangeTarget {
   readonly isCascade: boolean
 }
 
-/** Returns null for a statement that cannot outdate a record, such as one that only adds. */
+/** Returns null for a statement that cannot outdate a record, such as one that adds a column. */
 export function readChangeTarget(sql: string): ChangeTarget | null {
   const all = outlineSql(sql).tokens
   const prefix = explainPrefix(all)
@@ -34,12 +38,17 @@ export function readChangeTarget(sql: string): ChangeTarget | null {
   const isAlter = take('ALTER')
   const isReplace = !isAlter && take('CREATE', 'OR', 'REPLACE')
   const isComment = !isAlter && !isReplace && take('COMMENT', 'ON')
-  if (!isAlter && !isReplace && !isComment && !take('DROP')) return null
+  const isCreate = !isAlter && !isReplace && !isComment && take('CREATE')
+  const isDrop = !isAlter && !isReplace && !isComment && !isCreate
+  if (isDrop && !take('DROP')) return null
   const kind = keywordAt(at++)
   if (isComment && kind !== 'TABLE') return null
+  if (isCreate && kind !== 'SEQUENCE') return null
   // Only tables and sequences have a part in records, but CASCADE may reach them from any object.
-  const isCascade = !isReplace && keywordAt(tokens.length - 1) === 'CASCADE'
-  if (!isCascade && kind !== 'TABLE' && kind !== 'SEQUENCE' && kind !== 'INDEX') return null
+  const isCascade = !isReplace && !isCreate && keywordAt(tokens.length - 1) === 'CASCADE'
+  const isKnown = ['TABLE', 'SEQUENCE', 'INDEX'].includes(kind) || (isDrop && kind === 'SCHEMA')
+  if (!isCascade && !isKnown) return null
+  const mayExist = take('IF', 'NOT', 'EXISTS')
   take('IF', 'EXISTS')
   take('ONLY')
   const path = [nameOf(sql, tokens[at++])]
@@ -49,8 +58,19 @@ export function readChangeTarget(sql: string): ChangeTarget | null {
   // A column named rowid hides DuckDB's own, which the triggers of keys use.
   if (adds && !/rowid/i.test(sql)) return null
   const isRename = isAlter && take('RENAME')
-  const removesName = isAlter ? adds || isRename || take('DROP') : !isComment
-  return { kind, path, isAlter, isComment, isRename, isReplace, removesName, isCascade }
+  const removesName = isAlter ? adds || isRename || take('DROP') : isDrop || isReplace
+  return {
+    kind,
+    path,
+    isAlter,
+    isComment,
+    isCreate,
+    mayExist,
+    isRename,
+    isReplace,
+    removesName,
+    isCascade,
+  }
 }
 
 /** DuckDB also takes a string for a name. */

@@ -4,6 +4,10 @@
  * then read from the tables before and after it, so that CASCADE needs no rules of its own.
  */
 import { MeshError } from '../../../base/errors.ts'
+import { schemaWarning } from '../../../query-protocol/core/schema-warning.ts'
+import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
+import { unindexedWarning } from '../../../sql/schema/foreign-keys.ts'
+import { usesSequence } from '../../../sql/schema/left-sequences.ts'
 import {
   type Constraint,
   hasPostgresRules,
@@ -14,12 +18,13 @@ import {
 } from '../../../sql/schema/table.ts'
 import type { ChangeTarget } from './change-target.ts'
 import { type KeyTriggers, withKeys } from './key-triggers.ts'
-import { dropOrphans, type OwnedSequence, ownedSequences, usesSequence } from './owned-sequences.ts'
+import { markOrphans, type OwnedSequence, ownedSequences } from './left-sequences.ts'
 import {
-  dropKeysOnIndex,
-  dropKeysTo,
+  dropKeys,
   followColumns,
   keepKeyNames,
+  keysOnIndex,
+  keysTo,
   type LostKey,
   referencesTo,
   renameTable,
@@ -45,11 +50,13 @@ interface Before {
   readonly altered: AlteredTable | undefined
   /** The tables that lose a key with the index that the statement drops. */
   readonly unkeyed: readonly TableName[]
+  /** The keys that stay, although the statement drops their unique index. */
+  readonly unindexed: readonly LostKey[]
 }
 
 export interface FollowUp {
-  /** Call it after the statement has succeeded. */
-  finish(): Promise<void>
+  /** Call it after the statement has succeeded. Returns the warnings for the client. */
+  finish(): Promise<QueryWarning[]>
 }
 
 export class FollowedChange implements FollowUp {
@@ -79,6 +86,7 @@ export class FollowedChange implements FollowUp {
     triggers: KeyTriggers,
     target: ChangeTarget,
   ): Promise<FollowedChange | null> {
+    if (!(await mayConcernRecord(stored, target))) return null
     const tables = await stored.tables()
     if (tables.every(({ record }) => record === null)) return null
     const table =
@@ -90,9 +98,9 @@ export class FollowedChange implements FollowUp {
     if (target.isReplace && table !== undefined) checkReplaceable(table, enforcedKeys)
     const keyedTables = withKeys(tables, enforcedKeys)
     const dropsIndex = target.kind === 'INDEX' && !target.isAlter
-    const lostKeys = dropsIndex ? await dropKeysOnIndex(stored, tables, target.path) : []
-    const needed = lostKeys.find(({ constraint }) => enforcedKeys.has(constraint))
-    if (needed !== undefined && !target.isCascade) throw stillNeeded(target, needed)
+    const onIndex = dropsIndex ? await keysOnIndex(stored, tables, target.path) : []
+    const [lostKeys, unindexed] = target.isCascade ? [onIndex, []] : [[], onIndex]
+    dropKeys(lostKeys)
     const unkeyed = lostKeys.map((key) => key.table)
     const lifted = target.removesName ? table : undefined
     if (lifted !== undefined) await triggers.lift(stored, keyedTables, lifted)
@@ -107,19 +115,21 @@ export class FollowedChange implements FollowUp {
       keepKeyNames(table.record, await stored.uniqueKeys(table))
     const sequences = ownedSequences(tables)
     const before = { tables, records, sequences, enforcedKeys, keyedTables, lifted, altered }
-    return new FollowedChange(stored, triggers, target, { ...before, unkeyed })
+    return new FollowedChange(stored, triggers, target, { ...before, unkeyed, unindexed })
   }
 
   /**
    * Call it after the statement has succeeded.
    * @throws MeshError ERR_SQL if an enforced key refers to a table that was dropped without CASCADE
    */
-  async finish(): Promise<void> {
-    const { tables, sequences, enforcedKeys, keyedTables, lifted, unkeyed } = this.#before
+  async finish(): Promise<QueryWarning[]> {
+    const { tables, sequences, enforcedKeys, keyedTables, lifted, unkeyed, unindexed } =
+      this.#before
     const successors = await this.#findSuccessors()
     const remaining = [...successors.values()]
     const dropped = tables.filter((table) => !successors.has(table))
-    const lostKeys = dropped.flatMap((table) => dropKeysTo(remaining, table))
+    const lostKeys = dropped.flatMap((table) => keysTo(remaining, table))
+    dropKeys(lostKeys)
     const needed = lostKeys.find(({ constraint }) => enforcedKeys.has(constraint))
     if (needed !== undefined && !this.#target.isCascade) throw stillReferenced(needed)
     await this.#followAlter(successors)
@@ -128,13 +138,19 @@ export class FollowedChange implements FollowUp {
     const touched = [lifted, lifted && successors.get(lifted), ...dropped].filter((each) => !!each)
     const keyed = withKeys(remaining, enforcedKeys)
     await this.#triggers.restore(this.#stored, keyedTables, keyed, [...touched, ...unkeyed])
-    // The new table may hold the old rows, so its sequences must not start again.
-    if (this.#target.isReplace) return
+    // The new table may hold the old rows, so nothing may take the place of its sequences.
+    if (this.#target.isReplace) return []
     const stillOwned = new Set(ownedSequences(remaining).map(qualified))
     const orphans = sequences.filter(
       (sequence) => !stillOwned.has(qualified(sequence)) && !this.#isTarget('SEQUENCE', sequence),
     )
-    await dropOrphans(this.#stored, orphans)
+    await markOrphans(this.#stored, orphans)
+    return unindexed.map(({ table, constraint }) =>
+      schemaWarning(
+        unindexedWarning(table, constraint),
+        'Create the unique index again, or drop the foreign key.',
+      ),
+    )
   }
 
   #isTarget(kind: string, object: TableName): boolean {
@@ -168,7 +184,8 @@ export class FollowedChange implements FollowUp {
     for (const notes of table.record?.columns ?? []) {
       const value = columns.find(({ name }) => name === notes.name)?.default ?? ''
       const sequence = { schema: table.schema, name: notes.sequence?.name ?? '' }
-      if (!usesSequence(this.#stored, value, sequence)) notes.identity = undefined
+      const user = { schema: table.schema, sql: value }
+      if (!usesSequence(this.#stored.database, user, sequence)) notes.identity = undefined
     }
   }
 
@@ -216,12 +233,12 @@ function stillReferenced({ table, constraint }: LostKey): MeshError {
   )
 }
 
-function stillNeeded({ path }: ChangeTarget, { table, constraint }: LostKey): MeshError {
-  const key = `the foreign key "${constraint.name}" of table "${table.name}"`
-  return dependencyError(
-    `Cannot drop index "${path.at(-1)}", because ${key} needs it.`,
-    'Use DROP INDEX … CASCADE, which drops the foreign key too.',
-  )
+/** Listing all tables is slow if there are many, so a cheaper query rules most statements out. */
+async function mayConcernRecord(stored: StoredSchema, target: ChangeTarget): Promise<boolean> {
+  if (target.kind !== 'TABLE' || target.isCascade) return true
+  const name = target.path.at(-1) ?? ''
+  // A replaced table loses its record by itself and keeps its sequences, so only its keys matter.
+  return target.isReplace ? await stored.hasTriggers(name) : await stored.isRecorded(name)
 }
 
 function dependencyError(message: string, nextStep: string): MeshError {

@@ -17,6 +17,7 @@ export async function followComment(
       // A whole record stays as it is, so that a comment can be read and written back.
       if (parseTableRecord(comment) === null)
         await stored.writeRecord(table, { ...record, comment })
+      return []
     },
   }
 }

@@ -17,30 +17,31 @@ import type { EditedRecord, StoredColumn, StoredSchema, StoredTable } from './st
 
 /** A foreign key that has lost the table or the unique index that it refers to. */
 export interface LostKey {
-  readonly table: TableName
+  readonly table: StoredTable
   readonly constraint: Constraint
 }
 
-/** Removes the foreign keys to a table, or only those to its `columns`, and returns them. */
-export function dropKeysTo(
+/** Returns the foreign keys to a table, or only those to its `columns`. */
+export function keysTo(
   tables: readonly StoredTable[],
   parent: TableName,
   columns?: readonly string[],
 ): LostKey[] {
-  return tables.flatMap((table) => {
-    const { record } = table
-    if (record === null) return []
-    const lost = record.constraints.filter(
-      (key) =>
-        refersTo(key, parent) && (!columns || isSameSet(columns, key.reference?.columns ?? [])),
-    )
-    record.constraints = record.constraints.filter((constraint) => !lost.includes(constraint))
-    return lost.map((constraint) => ({ table, constraint }))
-  })
+  const isWanted = (key: Constraint): boolean =>
+    refersTo(key, parent) && (!columns || isSameSet(columns, key.reference?.columns ?? []))
+  return tables.flatMap((table) =>
+    (table.record?.constraints ?? []).filter(isWanted).map((constraint) => ({ table, constraint })),
+  )
 }
 
-/** Removes the foreign keys that need a unique index which is about to go, and returns them. */
-export async function dropKeysOnIndex(
+export function dropKeys(keys: readonly LostKey[]): void {
+  for (const { table, constraint } of keys)
+    if (table.record !== null)
+      table.record.constraints = table.record.constraints.filter((each) => each !== constraint)
+}
+
+/** Returns the foreign keys that need a unique index which is about to go. */
+export async function keysOnIndex(
   stored: StoredSchema,
   tables: readonly StoredTable[],
   path: readonly string[],
@@ -56,7 +57,7 @@ export async function dropKeysOnIndex(
     ),
   ]
   if (others.some(({ columns }) => isSameSet(columns, index.columns))) return []
-  return dropKeysTo(tables, parent, index.columns)
+  return keysTo(tables, parent, index.columns)
 }
 
 export function renameTable(tables: readonly StoredTable[], from: TableName, to: string): void {

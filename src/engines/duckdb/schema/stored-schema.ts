@@ -7,12 +7,13 @@ import {
   commentOn,
   type Constraint,
   type Index,
+  isNamed,
   isSameName,
   qualified,
   type TableName,
   type TableRecord,
 } from '../../../sql/schema/table.ts'
-import { parseTableRecord } from '../../../sql/table-record.ts'
+import { parseTableRecord, RECORD_START } from '../../../sql/table-record.ts'
 import type { Query } from '../schema-version.ts'
 
 /** A copy of a table's record that may be changed. */
@@ -73,6 +74,25 @@ export class StoredSchema {
     }))
   }
 
+  /** Whether a table of this name has a record, or a record mentions the name. */
+  async isRecorded(name: string): Promise<boolean> {
+    const [plain, quoted] = [name, JSON.stringify(name)].map(
+      (text) => `system.main.lower(${sqlString(text)})`,
+    )
+    const rows = await this.query(`SELECT 1 FROM system.main.duckdb_tables()
+      WHERE system.main.starts_with(comment, ${sqlString(RECORD_START)})
+      AND (system.main.lower(table_name) = ${plain}
+        OR system.main.contains(system.main.lower(comment), ${quoted})) LIMIT 1`)
+    return rows.length > 0
+  }
+
+  /** Whether a table of this name has a trigger, as both tables of an enforced key have. */
+  async hasTriggers(name: string): Promise<boolean> {
+    const rows = await this.query(`SELECT 1 FROM system.main.duckdb_triggers()
+      WHERE system.main.lower(table_name) = system.main.lower(${sqlString(name)}) LIMIT 1`)
+    return rows.length > 0
+  }
+
   async comment({ id }: StoredTable): Promise<string | null> {
     const [text = '[null]'] = (
       await this.query(`SELECT system.main.to_json([comment]) FROM system.main.duckdb_tables()
@@ -116,13 +136,8 @@ export class StoredSchema {
     })
   }
 
-  /** Whether the parts of a name in a statement stand for this object of a top-level schema. */
-  isNamed({ schema, name }: TableName, path: readonly string[]): boolean {
-    const [last = '', qualifier = 'main', database = this.database] = path.toReversed()
-    if (path.length > 3 || !isSameName(database, this.database)) return false
-    const isDatabase =
-      path.length === 2 && schema === 'main' && isSameName(qualifier, this.database)
-    return isSameName(name, last) && (isSameName(schema, qualifier) || isDatabase)
+  isNamed(object: TableName, path: readonly string[]): boolean {
+    return isNamed(this.database, object, path)
   }
 
   /** @param sql a statement that has each schema's name in quotes */

@@ -15,6 +15,7 @@ import {
   keyTables,
   type Trigger,
 } from '../../../sql/schema/foreign-keys.ts'
+import { replacedWarning } from '../../../sql/schema/left-sequences.ts'
 import {
   columnList,
   commentOn,
@@ -26,6 +27,7 @@ import {
   type Table,
   type TableName,
 } from '../../../sql/schema/table.ts'
+import { unusedLeft } from './left-sequences.ts'
 import { createIndex, createTable, storedComment } from './table-sql.ts'
 import { isBuilt, isSpellingOf, nameOf, readTables } from './tables.ts'
 
@@ -89,6 +91,8 @@ export class Draft {
   readonly #rebuilt = new Map<Table, 'with-rows' | 'empty'>()
   readonly #inPlace = new Map<Table, Step[]>()
   readonly #newNames: TableName[] = []
+  /** The left sequences that the statement drops to use their names. */
+  readonly #replaced: TableName[] = []
 
   constructor(objects: EngineObjects, needsPostgresRules = false) {
     this.objects = objects
@@ -200,12 +204,24 @@ export class Draft {
     return [
       ...this.#newNames,
       ...this.objects.views.map((view) => nameOf(view, 'view_name')),
-      ...this.objects.sequences.map((sequence) => nameOf(sequence, 'sequence_name')),
+      ...this.objects.sequences
+        .map((sequence) => nameOf(sequence, 'sequence_name'))
+        .filter((name) => !this.#replaced.some((other) => isSameTable(other, name))),
     ].find((name) => isSameTable(name, wanted))
+  }
+
+  /** Drops the left sequence that has a name which the statement needs, if there is one. */
+  freeName(name: TableName): void {
+    const [left] = unusedLeft(this.objects, (sequence) => isSameTable(sequence, name))
+    if (left === undefined || this.#replaced.some((other) => isSameTable(other, left))) return
+    this.#replaced.push(left)
+    this.between.push(`DROP SEQUENCE ${qualified(left)}`)
+    this.warnings.push(replacedWarning(left))
   }
 
   /** @throws SessionError */
   checkFree(name: TableName): void {
+    this.freeName(name)
     if (this.isTaken(name))
       throw new SessionError('42P07', `relation "${name.name}" already exists`)
   }
@@ -219,6 +235,7 @@ export class Draft {
       while (Buffer.byteLength(join()) > NAME_BYTES_MAX)
         (first.length > second.length ? first : second).pop()
       const chosen = { schema: table.schema, name: join() }
+      this.freeName(chosen)
       if (this.isTaken(chosen) || table.constraints.some(({ name }) => name === chosen.name))
         continue
       this.#newNames.push(chosen)

@@ -2,7 +2,7 @@
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
-import type { ForeignKey } from '../../../sql/schema/foreign-keys.ts'
+import { type ForeignKey, unindexedWarning } from '../../../sql/schema/foreign-keys.ts'
 import { dropDependents, keysTo } from './alter-table.ts'
 import { nullsNotDistinct } from './definitions.ts'
 import { type Definition, expressionSql } from './expressions.ts'
@@ -95,7 +95,10 @@ export function dropIndex(draft: Draft, name: TableName, statement: Fields): voi
   const backed = index.isUnique && isKnown ? keysTo(draft, table).filter(isBacked) : []
   table.indexes = table.indexes.filter((other) => other !== index)
   const dependents = backed.filter((key) => !isBacked(key))
-  dropDependents(draft, dependents, statement, `index ${index.name}`)
+  // PostgreSQL would refuse. The keys stay, so that a script can create the index again.
+  if (statement['behavior'] !== 'DROP_CASCADE')
+    draft.warnings.push(...dependents.map((key) => unindexedWarning(key.table, key.constraint)))
+  else dropDependents(draft, dependents, statement, `index ${index.name}`)
   // DuckDB keeps enforcing a dropped index until the commit.
   if (index.isUnique && !draft.hasEngineRules) draft.rebuild(table)
   else draft.change(table, ...(isBuilt(index) ? [`DROP INDEX ${qualified(name)}`] : []))

@@ -3,6 +3,8 @@ import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import type { EngineObjects } from '../../catalog/engine-objects.ts'
 import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { type Draft, unsupported } from './draft.ts'
+import { unusedLeft } from './left-sequences.ts'
+import { continuedWarning, unmarkLeft } from '../../../sql/schema/left-sequences.ts'
 import { createSequence, sequenceText } from './table-sql.ts'
 import {
   type Column,
@@ -65,6 +67,7 @@ export function numberColumn(draft: Draft, table: Table, column: Column, given?:
   const name =
     namesOf(options.get('sequence_name')?.['items']).at(-1) ??
     draft.chooseName(table, [column.name], 'seq')
+  draft.freeName({ schema: table.schema, name })
   column.sequence = toSequence(name, column.type, options)
   column.default = `nextval(${sequenceText(table.schema, name)})`
   column.isNullable = false
@@ -101,12 +104,21 @@ function storedSequence(draft: Draft, wanted: TableName): Sequence | undefined {
 
 export function createSequenceStatement(draft: Draft, fields: Fields): void {
   const name = draft.nameOf(fields['sequence'])
-  if (fields['if_not_exists'] === true && draft.isTaken(name)) return
+  if (fields['if_not_exists'] === true && draft.isTaken(name)) return continueLeft(draft, name)
+  draft.freeName(name)
   const options = readOptions(fields['options'])
   const type = namesOf(options.get('as')?.['names']).at(-1) ?? 'int8'
   const sequence = toSequence(name.name, type, options)
   draft.between.push(createSequence(name.schema, sequence))
   setOwner(draft, name, sequence, options)
+}
+
+/** Makes a left sequence an ordinary one, if the name has one. */
+function continueLeft(draft: Draft, name: TableName): void {
+  for (const left of unusedLeft(draft.objects, (sequence) => isSameTable(sequence, name))) {
+    draft.between.push(unmarkLeft(left))
+    draft.warnings.push(continuedWarning(left))
+  }
 }
 
 /** @throws SessionError */

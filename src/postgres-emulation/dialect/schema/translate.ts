@@ -27,6 +27,7 @@ import {
   readOptions,
   replaceSequence,
 } from './sequences.ts'
+import { unusedLeft } from './left-sequences.ts'
 import { findToken, startOf } from './source.ts'
 import {
   commentOn,
@@ -293,7 +294,9 @@ function dropSchema(translation: Translation, schema: string): void {
       fields,
     )
     dropTables(translation, tables)
-  }
+  } else
+    for (const left of unusedLeft(draft.objects, (each) => isSameName(each.schema, schema)))
+      draft.between.push(`DROP SEQUENCE ${qualified(left)}`)
   const start = fields['missing_ok'] === true ? 'DROP SCHEMA IF EXISTS' : 'DROP SCHEMA'
   draft.after.push(`${start} ${sqlIdentifier(schema)}${isCascade ? ' CASCADE' : ''}`)
 }
