@@ -9,6 +9,17 @@ import { hasMomentString } from '../../../sql/postgres-shape.ts'
 const STATEMENTS_MAX = 256
 /** Longer statements are parsed each time. */
 const CHARACTERS_MAX = 16 << 10
+/**
+ * The OIDs of bool, bytea, name, int8, int2, int4, text, varchar, uuid and jsonb, and of their
+ * arrays. If a column leaves such a type, an old parameter nearly always fails or means the same.
+ * An old `timestamp`, in contrast, silently drops the time zone of its value.
+ */
+const STEADY_TYPES: ReadonlySet<number> = new Set([
+  ...[16, 17, 19, 20, 21, 23, 25, 1043, 2950, 3802],
+  ...[1000, 1001, 1003, 1016, 1005, 1007, 1009, 1015, 2951, 3807],
+])
+/** The server infers such types again after this time, and all others for each read. */
+const STEADY_TYPES_MS = 1_000
 
 export interface PreparedStatement {
   /** Empty until the statement is prepared under a name at the server. */
@@ -16,8 +27,17 @@ export interface PreparedStatement {
   description: ResultDescription | null
   /** The server's last message about its parameters. */
   parameters: string
+  /** Until when the types in that message need no new check. */
+  trustedUntilMs: number
   /** The statement was used since the last eviction scan. */
   wasUsed: boolean
+}
+
+/** Returns how long the types of a ParameterDescription hold. `given` has 0 for an inferred one. */
+export function trustMsOf(description: Buffer, given: readonly number[]): number {
+  const isSteady = (type: number, index: number): boolean =>
+    type !== 0 || STEADY_TYPES.has(description.readUInt32BE(2 + 4 * index))
+  return description.readUInt16BE(0) === given.length && given.every(isSteady) ? STEADY_TYPES_MS : 0
 }
 
 export class PreparedStatements {
@@ -36,7 +56,7 @@ export class PreparedStatements {
     }
     if (hasMomentString(sql)) return null
     if (this.#known.size >= STATEMENTS_MAX) this.#makeRoom()
-    const added = { name: '', description: null, parameters: '', wasUsed: false }
+    const added = { name: '', description: null, parameters: '', trustedUntilMs: 0, wasUsed: false }
     this.#known.set(key, added)
     return added
   }

@@ -19,7 +19,7 @@ import {
 import { textAt } from '../../../postgres-protocol/wire/message-fields.ts'
 import type { BoundStatement } from '../parameters.ts'
 import { MessageWriter } from '../../../postgres-protocol/wire/message-writer.ts'
-import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts'
+import { type PreparedStatement, PreparedStatements, trustMsOf } from './prepared-statements.ts'
 import { guarded } from '../../../base/background.ts'
 import { readFrom, writeTo } from '../../../base/streams/direct-socket.ts'
 import { newSeed } from './reseed.ts'
@@ -212,7 +212,8 @@ export class ServerSession implements MessageHandler {
     const { sql, values, types } = statement
     if (prepared !== null && prepared.name !== '' && prepared.description !== null) {
       // The server keeps the types that it has inferred, even if a migration changes the columns.
-      if (types.includes(0)) writer.parse('', sql, types).describeStatement('')
+      if (types.includes(0) && performance.now() >= prepared.trustedUntilMs)
+        writer.parse('', sql, types).describeStatement('')
       run.wasPrepared = true
       receiver.description = prepared.description
     } else {
@@ -276,6 +277,7 @@ export class ServerSession implements MessageHandler {
       const parameters = body.toString('latin1')
       run.hasOldTypes = wasPrepared && parameters !== prepared.parameters
       prepared.parameters = parameters
+      prepared.trustedUntilMs = performance.now() + trustMsOf(body, run.statement.types)
     } else if (type !== 't' && !wasPrepared) {
       receiver.description = type === 'T' ? { columns: readColumns(body) } : NO_COLUMNS
       if (prepared !== null) prepared.description = receiver.description

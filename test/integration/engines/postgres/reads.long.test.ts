@@ -1,7 +1,8 @@
 /** Reads with prepared statements, directly and behind PgBouncer. */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
+import { MessageWriter } from '../../../../src/postgres-protocol/wire/message-writer.ts'
 import type { QueryValue } from '../../../../src/query-protocol/core/query-value.ts'
 import type { ResultValue } from '../../../../src/query-protocol/results/types.ts'
 import { collect, run } from '../../../support/contracts/query-engine.ts'
@@ -86,6 +87,18 @@ describe.skipIf(postgresBin === null)('reads of a PostgreSQL server', () => {
     for (let times = 0; times < 3; times++) expect(await read()).toEqual([])
     await server.sql(`ALTER TABLE times ALTER at TYPE timestamptz USING at AT TIME ZONE 'UTC'`)
     for (let times = 0; times < 3; times++) expect(await read()).toEqual([[true]])
+  })
+
+  it('are not parsed for each text or integer that they take', async () => {
+    const sql = 'SELECT id FROM items WHERE name = $1 AND id > $2'
+    const parse = vi.spyOn(MessageWriter.prototype, 'parse')
+    onTestFinished(() => parse.mockRestore())
+    const startedMs = performance.now()
+    for (let id = 1; id <= 100; id++)
+      expect(await rowsOf(engine, sql, [`item ${id}`, 0])).toEqual([[id]])
+    const parses = parse.mock.calls.filter(([, text]) => text === sql).length
+    expect(parses).toBeGreaterThan(0)
+    expect(parses).toBeLessThanOrEqual(2 + (performance.now() - startedMs) / 1_000)
   })
 
   it('go on after errors and writes', async () => {
