@@ -145,7 +145,7 @@ export class MovableBlock {
   }
 
   #addStatement(sql: string | Buffer, kind: StatementKind): void {
-    const { shows, isolation, step, effect, isChained, codeSettings, isSavepoint } = kind
+    const { isolation, step, effect, isChained, codeSettings, isSavepoint } = kind
     if (codeSettings === 'unknown' || (isSavepoint === true && this.#unread !== null))
       this.#settings = null
     else this.#unread = endsBlock(kind) ? null : (codeSettings ?? this.#unread)
@@ -153,7 +153,7 @@ export class MovableBlock {
     // A block cannot change its isolation once it has a snapshot.
     if (isolation !== undefined && this.#snapshots !== 'none')
       this.#snapshots = isolation === 'one-snapshot' ? 'next' : 'each'
-    else if (shows !== 'nothing' && this.#snapshots === 'next') this.#snapshots = 'none'
+    else if (this.#snapshots === 'next' && takesSnapshot(kind)) this.#snapshots = 'none'
     if (endsBlock(kind)) {
       // Settings may outlast their block, and a chained block takes over its modes.
       if (this.#hasSet || isChained)
@@ -219,6 +219,10 @@ function statementsIn(sql: string): string[] {
   return splitAtSemicolons(sql, 'postgres').filter(
     (part) => fromFirstToken(part, 'postgres') !== '',
   )
+}
+
+function takesSnapshot({ shows, takesNoSnapshot }: StatementKind): boolean {
+  return shows !== 'nothing' && takesNoSnapshot !== true
 }
 
 export function readsNow({ tie, showsNow }: StatementKind): boolean {

@@ -52,6 +52,10 @@ export interface StatementKind {
    * server or its session, still takes the snapshot of a block that has only one.
    */
   readonly shows?: 'nothing' | 'state'
+  /** It is not on that list, and still leaves its block's snapshot to a later statement. */
+  readonly takesNoSnapshot?: true
+  /** A replica can run it, but would pin the session, which then could not write any more. */
+  readonly onlyPins?: true
   /** The isolation that it gives its block. */
   readonly isolation?: 'one-snapshot' | 'read-committed'
   /** Present if a read-only client may send the statement. */
@@ -144,6 +148,13 @@ function kindOf(node: unknown, isWhole = false): StatementKind {
       return { ...SESSION, shows: 'state' }
     case 'UnlistenStmt':
       return CONTROL
+    // These complete the list in PostgreSQL's PlannedStmtRequiresSnapshot().
+    case 'LockStmt':
+    case 'ConstraintsSetStmt':
+    case 'ListenStmt':
+    case 'NotifyStmt':
+    case 'CheckPointStmt':
+      return { ...WRITE, takesNoSnapshot: true }
     default: {
       const facts = readFacts({ stmts: [{ stmt: node }] })
       const { tables, functions, types = [], writes } = facts
@@ -234,8 +245,8 @@ function kindOfStep(tree: Tree): StatementKind {
 
 function kindOfSetting(name: string, values: unknown): StatementKind {
   if (name === 'search_path') return { ...SETTING, setsPath: true }
-  // This setting pins its session, and a session that is pinned at a replica cannot write.
-  if (name === 'temp_buffers' && values !== undefined) return { ...SETTING, server: 'primary' }
+  if (name === 'temp_buffers' && values !== undefined)
+    return { ...SETTING, server: 'primary', onlyPins: true }
   const modes = modesOf(values, name)
   if (name.endsWith('_read_only') || modes.get('transaction_read_only') === '0') return WRITE
   const isolation = modes.get('transaction_isolation') ?? modes.get('default_transaction_isolation')

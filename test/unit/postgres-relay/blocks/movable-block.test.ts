@@ -58,6 +58,10 @@ describe('a read-only block on a replica', () => {
   const RR = 'ISOLATION LEVEL REPEATABLE READ'
   it.each([
     ['next', `BEGIN ${RR} READ ONLY`, 'SHOW a.b'],
+    ['next', `BEGIN ${RR} READ ONLY`, 'LOCK t IN ACCESS SHARE MODE'],
+    ['next', `BEGIN ${RR} READ ONLY`, 'SET CONSTRAINTS ALL DEFERRED'],
+    ['next', `BEGIN ${RR} READ ONLY`, 'CHECKPOINT; LISTEN a; NOTIFY a; UNLISTEN a; FETCH c'],
+    ['none', `BEGIN ${RR} READ ONLY`, `LOCK t IN ACCESS SHARE MODE; ${READ}`],
     ['none', `BEGIN ${RR} READ ONLY`, READ],
     ['none', 'BEGIN READ ONLY', `SET TRANSACTION ${RR}`, 'SELECT f()'],
     ['next', `BEGIN ${RR} READ ONLY`, READ, 'COMMIT AND CHAIN'],
