@@ -3,7 +3,8 @@ import { MeshError } from '../../base/errors.ts'
 import type { SettingError } from '../../postgres-protocol/settings/setting-error.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
 import { reportFieldsAt } from '../../postgres-protocol/wire/message-fields.ts'
-import { MESSAGE_HEAD_BYTES } from '../../postgres-protocol/wire/message-splitter.ts'
+import { MESSAGE_HEAD_BYTES, messageEnd } from '../../postgres-protocol/wire/message-splitter.ts'
+import { BackendMessage } from '../../postgres-protocol/wire/message-types.ts'
 
 /** SQLSTATEs of a server that stops or has lost a process. Other errors concern the session. */
 export const SHUTDOWN_CODES: ReadonlySet<string | undefined> = new Set([
@@ -16,6 +17,20 @@ export const SHUTDOWN_CODES: ReadonlySet<string | undefined> = new Set([
 /** Reads an ErrorResponse that begins at `at`. */
 export function readReport(bytes: Buffer, at: number): ReportFields {
   return reportFieldsAt(bytes, at + MESSAGE_HEAD_BYTES)
+}
+
+/** Reads the ErrorResponse with which the bytes begin; null if they begin with no whole one. */
+export function leadingError(bytes: Buffer): ReportFields | null {
+  const isWhole = bytes.length >= MESSAGE_HEAD_BYTES && messageEnd(bytes, 0) <= bytes.length
+  return isWhole && bytes[0] === BackendMessage.error ? readReport(bytes, 0) : null
+}
+
+/**
+ * Whether a server ends a connection as in a fast shutdown. An immediate shutdown and the death of
+ * the postmaster have the same SQLSTATE, but come from other routines.
+ */
+export function isOrderlyEnd({ C, R }: ReportFields): boolean {
+  return C === '57P01' && R === 'ProcessInterrupts'
 }
 
 /** Whether the server ends the connection after the error. `V` is `S` in English. */
@@ -49,6 +64,8 @@ const SQLSTATES: Readonly<Record<string, string>> = {
   ERR_DATABASE_UNKNOWN: '3D000',
   ERR_FORBIDDEN: '42501',
   ERR_QUORUM_LOST: '57P03',
+  // No other error of the node has this code, and no driver hides it by a silent retry.
+  ERR_WRITE_LOST: '58000',
 }
 
 /** Builds an error that fails the batch and leaves the session open. */

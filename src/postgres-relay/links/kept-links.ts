@@ -10,6 +10,8 @@ import {
   type LinkReceiver,
   type ServerLink,
 } from '../../engines/postgres/links/server-link.ts'
+import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
+import { leadingError } from '../failures/report.ts'
 import type { Target } from './server-targets.ts'
 
 /** Refusals of a connection for writes that one for reads would not get. */
@@ -20,7 +22,13 @@ export class KeptLinks {
   readonly #kept = new Map<string, ServerLink>()
   /** The connections that were opened for writes, and so have passed the checks for them. */
   readonly writable = new WeakSet<ServerLink>()
+  readonly #onFatal: (peerId: string, report: ReportFields) => void
   #isClosed = false
+
+  /** `onFatal` gets the error with which a server ends one of the connections. */
+  constructor(onFatal: (peerId: string, report: ReportFields) => void) {
+    this.#onFatal = onFatal
+  }
 
   /** A primary's connection is opened for writes if possible, so that one serves all. */
   async open(target: Target, session: LinkReceiver, access: Access): Promise<ServerLink> {
@@ -53,7 +61,11 @@ export class KeptLinks {
     link.receiver = {
       ...NO_RECEIVER,
       // A server speaks unasked only to announce the end of the connection.
-      handleData: () => this.#release(peerId, 'broken'),
+      handleData: (chunk) => {
+        const report = leadingError(chunk)
+        if (report !== null) this.#onFatal(peerId, report)
+        this.#release(peerId, 'broken')
+      },
       handleLost: () => this.#kept.delete(peerId),
     }
     link.resume()

@@ -36,6 +36,7 @@ import type { Current } from '../transaction.ts'
 import type { LeftRoutes } from './left-routes.ts'
 import type { Placed, Route } from './route.ts'
 import { SessionConsistency } from './session-consistency.ts'
+import { PAUSED } from './session-positions.ts'
 import { sharedFactsOf, type SessionLogin } from './shared-facts.ts'
 
 /** A session that has run code stays at a busy server for this long: leaving costs a query. */
@@ -71,7 +72,7 @@ export class Routes {
   readonly consistency: SessionConsistency
   readonly #servers: ServerTargets
   readonly #chances = new Chances()
-  readonly #kept = new KeptLinks()
+  readonly #kept = new KeptLinks((peerId, report) => this.consistency.handleFatal(peerId, report))
   readonly #left: LeftRoutes
   readonly #home: Home = { peerId: null }
   readonly #recent = new Map<Access, Route>()
@@ -112,8 +113,9 @@ export class Routes {
     this.readerStatements = readerStatements
     this.isolation = isolation
     this.#left = leftRoutes
-    const [owner, { clock }] = [(): Database => this.owner, inspection]
-    this.consistency = new SessionConsistency({ owner, statements, current, notify, clock })
+    const [owner, { clock, pauses }] = [(): Database => this.owner, inspection]
+    const pause = (): number => (pauses.has(database) ? PAUSED : pauses.versionOf(database))
+    this.consistency = new SessionConsistency({ owner, statements, current, notify, clock, pause })
   }
 
   get owner(): Database {
@@ -199,6 +201,13 @@ export class Routes {
   /** Whether there is a primary, and the session has not chosen a replica by its node or a hint. */
   standsForPrimary(): boolean {
     return this.expectsPrimary() && this.blockObstacle() === null
+  }
+
+  /** Whether no primary takes the session's writes: there is none, or `local-only` rules it out. */
+  isWithoutPrimary(): boolean {
+    const { inspection, database } = this.#deps
+    if (!this.owner.hasWriter()) return true
+    return this.#hints.localOnly === true && inspection.engineOf(database)?.role === 'replica'
   }
 
   /** Judges what the workers of a Citus cluster may run; null if there are none. */

@@ -22,13 +22,14 @@ import type { ReportFields } from '../../postgres-protocol/wire/server-messages.
 import { OLDER_ROWS } from '../../query-protocol/core/older-rows.ts'
 import { laterPosition } from '../../query-protocol/core/position.ts'
 import { namesLevel, type RouteHints } from '../../sql/hints.ts'
+import { isOrderlyEnd } from '../failures/report.ts'
 import type { TakeRequest } from '../links/server-targets.ts'
 import type { Request } from '../request.ts'
 import { marksOf } from '../state/statement-text.ts'
 import type { StatementAccess } from '../statement-access.ts'
 import type { Current } from '../transaction.ts'
 import type { Placed } from './route.ts'
-import { SessionPositions } from './session-positions.ts'
+import { SessionPositions, type SessionPositionsDeps } from './session-positions.ts'
 
 type Server = Pick<Placed, 'peerId' | 'access' | 'hints' | 'isForData'>
 
@@ -45,7 +46,7 @@ interface Place {
   last?: { readonly hints: Partial<RouteHints>; readonly demand: StandingDemand }
 }
 
-export interface SessionConsistencyDeps {
+export interface SessionConsistencyDeps extends Pick<SessionPositionsDeps, 'pause'> {
   readonly owner: () => Database
   readonly statements: StatementAccess
   readonly current: Pick<Current, 'transaction' | 'isStrict'>
@@ -356,6 +357,13 @@ export class SessionConsistency {
       this.positions.handleAnswer(owner, isWrite)
       if (isWrite && this.#record.pending === null) this.#noteWrite()
     }
+  }
+
+  /** A server has ended one of the session's connections with this error. */
+  handleFatal(peerId: string, report: ReportFields): void {
+    const { owner } = this.#place
+    if (isOrderlyEnd(report) && peerId === owner.primary?.peerId)
+      owner.reads.receipts.handleShutdown()
   }
 
   /** The server has answered everything, and no transaction is open. */

@@ -16,7 +16,11 @@ export interface SessionPositionsDeps {
   readonly record: ClientRecord
   readonly notify: (notice: ReportFields) => void
   readonly clock: Clock
+  /** Returns `PAUSED` during a pause of the database, and a new number after each order for one. */
+  readonly pause: () => number
 }
+
+export const PAUSED = -1
 
 const MAY_BE_LOST: ReportFields = {
   S: 'WARNING',
@@ -38,6 +42,8 @@ export class SessionPositions {
   #visit: Receipt | null = null
   /** The last epoch in which no failover had put any of these in doubt. */
   #soundEpoch = -1
+  /** The value of `pause()` when the last of these came. */
+  #pause = 0
 
   constructor(deps: SessionPositionsDeps) {
     this.#deps = deps
@@ -70,6 +76,7 @@ export class SessionPositions {
     }
     this.#carried = laterPosition(this.carried, position)
     this.#accepted = { text, epoch }
+    if (position !== '') this.#pause = this.#deps.pause()
   }
 
   /** Returns a position that covers the session's commits and what it carries. @throws MeshError */
@@ -98,7 +105,9 @@ export class SessionPositions {
   /** The primary has answered, and its owner knows. `isWrite`: it has committed a sure write. */
   handleAnswer(owner: Database, isWrite: boolean): void {
     if (!owner.isReplicated) return
-    this.#visit = owner.reads.receipts.issue()
+    const receipt = owner.reads.receipts.issue()
+    if (receipt !== this.#visit) this.#pause = this.#deps.pause()
+    this.#visit = receipt
     if (isWrite) this.#write = this.#visit
   }
 
@@ -117,29 +126,49 @@ export class SessionPositions {
   async judge(signal: AbortSignal): Promise<void> {
     const { owner, notify } = this.#deps
     const { history } = owner().reads
-    const [write, visit] = [this.#write, this.#visit].map((one) =>
+    const [write = null, visit = null] = [this.#write, this.#visit].map((one) =>
       one !== null && isBefore(one, history) ? one : null,
     )
     const carried = this.carried === this.#carried ? '' : this.#carried
     const [ofWrite, ofVisit, ofCarried] = await Promise.all([
-      this.#ask(write?.position, signal),
-      this.#ask(visit === write ? null : visit?.position, signal),
+      this.#fateOf(write, signal),
+      this.#fateOf(visit === write ? null : visit, signal),
       this.#ask(carried, signal),
     ])
     if (write !== null) this.#write = null
     if (visit !== null) this.#visit = null
     if (carried !== '') this.#carried = typeof ofCarried === 'string' ? ofCarried : ''
-    if (ofWrite instanceof MeshError) throw lostWrite(owner().name, ofWrite)
-    if (ofCarried instanceof MeshError) throw ofCarried
-    const isUnknown = write?.position === null || visit?.position === null
-    if (isUnknown || ofVisit instanceof MeshError) notify(MAY_BE_LOST)
+    if (isLoss(ofWrite)) throw lostWrite(owner().name, ofWrite)
+    if (isLoss(ofCarried)) throw ofCarried
+    const isCarriedUnknown = ofCarried instanceof MeshError && !this.#wasUpgraded(carried)
+    if (ofWrite !== 'kept' || ofVisit !== 'kept' || isCarriedUnknown) notify(MAY_BE_LOST)
+  }
+
+  /** Returns an error only if the new primary has proved the loss of the receipt's writes. */
+  async #fateOf(
+    receipt: Receipt | null,
+    signal: AbortSignal,
+  ): Promise<'kept' | 'unknown' | MeshError> {
+    if (receipt === null || this.#wasUpgraded(receipt.history ?? '')) return 'kept'
+    const position = receipt.position ?? receipt.run.shutdown?.proof
+    if (position === undefined) return 'unknown'
+    const found = await this.#ask(position, signal)
+    if (typeof found === 'string') return 'kept'
+    return position === receipt.position && isLoss(found) ? found : 'unknown'
+  }
+
+  /**
+   * Whether a different database system has taken over during a pause, as after `pg_upgrade`. Its
+   * log cannot be compared with the earlier one, and the operator has moved the data.
+   */
+  #wasUpgraded(position: string): boolean {
+    const { owner, pause } = this.#deps
+    const wasPaused = this.#pause === PAUSED || this.#pause !== pause()
+    return wasPaused && position.split('/')[0] !== owner().primary?.system
   }
 
   /** Returns the position on the new timeline, or the error that says why there is none. */
-  async #ask(
-    position: string | null | undefined,
-    signal: AbortSignal,
-  ): Promise<string | MeshError> {
+  async #ask(position: string, signal: AbortSignal): Promise<string | MeshError> {
     const { owner, clock } = this.#deps
     try {
       return position ? await checkCarried(owner(), position, { clock, signal }) : ''
@@ -148,6 +177,10 @@ export class SessionPositions {
       throw error
     }
   }
+}
+
+function isLoss(found: string | MeshError): found is MeshError & { code: 'ERR_WRITE_LOST' } {
+  return found instanceof MeshError && found.code === 'ERR_WRITE_LOST'
 }
 
 function isBefore(receipt: Receipt, history: string): boolean {

@@ -74,9 +74,7 @@ export class Client {
       } else if (type === 'NoticeResponse') answer.isWarned ||= word === '01000'
       else if (type === 'ErrorResponse') {
         const [, message = ''] = /\0M([^\0]*)/.exec(messages.toString()) ?? []
-        // ERR_WRITE_LOST shares its SQLSTATE with other errors, but not its advice.
-        const isLoss = /write again/i.test(messages.toString())
-        answer.error ??= { code: isLoss ? 'ERR_WRITE_LOST' : word, message }
+        answer.error ??= { code: word === '58000' ? 'ERR_WRITE_LOST' : word, message }
         // The error may have come before a Parse.
         this.#prepared = new Map()
       } else if (type === 'ReadyForQuery') {

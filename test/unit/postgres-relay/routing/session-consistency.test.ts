@@ -20,7 +20,7 @@ it.each([
   const current = new Current()
   current.change({ movable: 'may-write', mayWrite: true })
   const consistency = new SessionConsistency({
-    ...{ owner: () => owner, statements, clock, notify: () => undefined },
+    ...{ owner: () => owner, statements, clock, notify: () => undefined, pause: () => 0 },
     current,
   })
   await statements.find([sql])
