@@ -8,12 +8,12 @@ import type { Permit } from '../databases/copies/gate.ts'
 import type { Unwatch } from '../databases/copies/silent-replicas.ts'
 import { cancelledError } from '../engines/engine-errors.ts'
 import {
-  type DatabaseIdentity,
   isStandby,
   type LinkReceiver,
   type ServerLink,
 } from '../engines/postgres/links/server-link.ts'
 import type { Activity } from '../postgres-protocol/session.ts'
+import type { ReportFields } from '../postgres-protocol/wire/server-messages.ts'
 import { MovableBlock } from './blocks/movable-block.ts'
 import type { DeliveryMachine } from './failures/delivery-machine.ts'
 import { fatal, ServerRefusal } from './failures/report.ts'
@@ -22,11 +22,14 @@ import type { RelayInspection } from './inspection.ts'
 import type { Listening } from './listening/listening.ts'
 import type { Translator } from './translation/translator.ts'
 import type { Need, Routes, Taken } from './routing/routes.ts'
+import { type SeenDatabase, SessionDatabase } from './session-database.ts'
 import type { LeadingReset } from './state/leading-reset.ts'
 
 /** After a server has failed, a session waits this long for another one. */
 const RECOVERY_MS = 10_000
 const RETRY_MS = 100
+/** A replica ends the connections to a database with this SQLSTATE when it replays its drop. */
+const DATABASE_DROPPED = '57P04'
 const DATABASE_REPLACED = fatal(
   '57P01',
   'terminating connection because its database was dropped or renamed, and another has that name',
@@ -62,10 +65,8 @@ export class Backend {
   #use: 'held' | 'parked' | 'wanted' = 'held'
   isPinned = false
   #isClosed = false
-  /** The database of the last connection. It can be dropped while the session has none. */
-  #database: DatabaseIdentity | null = null
-  /** `Pauses.versionOf` when `#database` was recorded. */
-  #pause = 0
+  /** The database can be dropped while the session has no connection. */
+  readonly #database: SessionDatabase
   /** When and at which node the server of the session failed; null once it has another. */
   #failure: { readonly atMs: number; readonly peerId: string } | null = null
   /** Null unless the session waits for a replica. */
@@ -76,6 +77,7 @@ export class Backend {
 
   constructor(deps: BackendDeps) {
     this.#deps = deps
+    this.#database = new SessionDatabase(deps.inspection, deps.database)
   }
 
   /** Whether the server still refuses all writes. A replica reports its promotion. */
@@ -160,7 +162,8 @@ export class Backend {
   #attach(link: ServerLink, need: Need): boolean {
     const { routes, translator, delivery } = this.#deps
     assert(this.link === null, 'a session uses one connection at a time')
-    if (this.#isReplaced(link.state.database)) {
+    const seen = this.#databaseOf(link)
+    if (seen !== null && !this.#database.accepts(seen)) {
       link.release('clean')
       return false
     }
@@ -177,15 +180,20 @@ export class Backend {
     return true
   }
 
-  /** Whether another database has taken the name since the last connection, outside a pause. */
-  #isReplaced(next: DatabaseIdentity | null): boolean {
-    const { inspection, database, routes } = this.#deps
-    if (next === null || routes.isAtWorker) return false
-    const [last, pause] = [this.#database, inspection.pauses.versionOf(database)]
-    if (next.name === last?.name && next.oid !== last.oid && pause === this.#pause) return true
-    this.#database = next
-    this.#pause = pause
-    return false
+  /** Returns null if the server does not name the connection's database. */
+  #databaseOf({ state }: ServerLink): SeenDatabase | null {
+    const { routes } = this.#deps
+    if (state.database === null || routes.isAtWorker) return null
+    const { owner, consistency } = routes
+    const stalenessMs = isStandby(state) ? owner.copyAt(consistency.peerId)?.stalenessMs : 0
+    return { owner, identity: state.database, stalenessMs: stalenessMs ?? null }
+  }
+
+  /** The server's last word, unless it drops a database that may never have been the session's. */
+  get lastWord(): ReportFields | null {
+    const said = this.#deps.translator.errors.fatal
+    const isDropped = said?.['C'] === DATABASE_DROPPED && this.isOnReplica
+    return isDropped && !this.#database.owns(this.link?.state.database ?? null) ? null : said
   }
 
   /** Returns false when the server takes no more. */
@@ -208,9 +216,14 @@ export class Backend {
 
   /** Call it after bytes of the server have been handled. */
   handleHeard(): void {
+    const { translator, routes } = this.#deps
+    const said = translator.errors.fatal
+    if (said !== null) routes.consistency.handleFatal(routes.consistency.peerId, said)
     if (!this.isOnReplica) return
+    const seen = this.#database.isProved || this.link === null ? null : this.#databaseOf(this.link)
+    if (seen !== null) this.#database.record(seen)
     this.#endWatch(true)
-    if (!this.#deps.translator.isQuiet) this.#watch()
+    if (!translator.isQuiet) this.#watch()
   }
 
   /**

@@ -80,7 +80,7 @@ function standingOf(
   const lostState =
     hidesCommit || (isStateUnknown && (isAnswered || !hasRequest)) ? 'its last settings' : null
   const isSilence = setback === 'silence'
-  const end = endOfSession(isSilence ? 'stopped' : loss, translator.errors.fatal, pin ?? lostState)
+  const end = endOfSession(isSilence ? 'stopped' : loss, backend.lastWord, pin ?? lostState)
   const isTied = backend.isPinned || pin !== null || lostState !== null
   const blockCanMove = sent.request?.texts.run !== null && backend.block.canMove(next)
   return {

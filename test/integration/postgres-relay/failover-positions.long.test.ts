@@ -9,6 +9,7 @@ import { freePort } from '../../support/processes/free-port.ts'
 import { until } from '../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
 
+const SCHEMA = 'CREATE TABLE orders (id int); CREATE TABLE batch (line text)'
 const COUNT = 'SELECT count(*)::int FROM orders'
 const BRING = "SELECT set_config('reedbase.after', $1, true)"
 
@@ -24,10 +25,11 @@ async function open(port: number, database = 'shop', options = '') {
 }
 
 /** A primary and its replica, each beside a node. Clients use the replica's. */
-async function startMesh(standby = '') {
+async function startMesh(standby = '', database = 'postgres') {
   const folder = await mkdtemp(join(tmpdir(), 'reedbase-failover-'))
   const primary = await TestServer.create()
-  await primary.sql('CREATE TABLE orders (id int); CREATE TABLE batch (line text)')
+  if (database !== 'postgres') await primary.sql(`CREATE DATABASE ${database}`)
+  await primary.sql(SCHEMA, database)
   const replica = await TestServer.replicaOf(primary, ['cluster_name = near'])
   const nodes: OperatedNode[] = []
   onTestFinished(async () => {
@@ -45,7 +47,10 @@ async function startMesh(standby = '') {
     nodes.push(
       await createNode({
         ...{ name, dataDir: join(folder, name), listen: '127.0.0.1:0', cpuThreshold: 100 },
-        ...{ seeds: nodes[0]?.tcpMultiaddrs.slice(0, 1) ?? [], databases: { shop: server.url() } },
+        ...{
+          seeds: nodes[0]?.tcpMultiaddrs.slice(0, 1) ?? [],
+          databases: { shop: server.url(database) },
+        },
         ...(server === replica && { postgres: { listen: `127.0.0.1:${port}` } }),
       }),
     )
@@ -53,8 +58,8 @@ async function startMesh(standby = '') {
   const untilWriter = () =>
     until('a primary', () => probe('SELECT count(*) FROM batch, txid_current()').catch(() => null))
   await untilWriter()
-  const failOver = async () => {
-    await primary.stop()
+  const failOver = async (mode: 'fast' | 'immediate' = 'immediate') => {
+    await primary.stop(mode)
     await replica.promote()
     await untilWriter()
   }
@@ -79,13 +84,72 @@ describe.skipIf(postgresBin === null)('PostgreSQL sessions', () => {
 
     expect([await kept!(COUNT), kept!.notices]).toEqual([1, []])
     expect(await undone!(COUNT)).toBe(1)
-    const advice = { hint: expect.stringMatching(/write again/i) }
+    const advice = { code: '58000', hint: expect.stringMatching(/write again/i) }
     await expect(lost!(COUNT)).rejects.toMatchObject(advice)
     expect(await lost!(COUNT)).toBe(1)
     for (const session of [guest!, await open(port)]) {
       await expect(session(BRING, lostAt)).rejects.toMatchObject(advice)
       expect(await session(BRING, keptAt)).toBe(keptAt)
     }
+  })
+
+  it('are told of no loss after a clean switchover amid their writes', async () => {
+    const { port, failOver } = await startMesh()
+    const writers = await Promise.all(Array.from({ length: 10 }, () => open(port)))
+    const acknowledged = new Set<number>()
+    const hints: unknown[] = []
+    let [next, untilId] = [0, Infinity]
+    const writing = writers.map(async (write) => {
+      for (let id = next++; id < untilId; id = next++)
+        await write('INSERT INTO orders VALUES ($1)', id).then(
+          () => acknowledged.add(id),
+          ({ hint }: pg.DatabaseError) => hints.push(hint),
+        )
+    })
+    await until('some writes', () => acknowledged.size > 500)
+    await failOver('fast')
+    untilId = next + 100
+    await Promise.all(writing)
+
+    const kept = 'SELECT count(*)::int FROM orders WHERE id = ANY ($1)'
+    for (const ask of writers) expect(await ask(kept, [...acknowledged])).toBe(acknowledged.size)
+    expect(writers.flatMap(({ notices }) => notices)).toEqual([])
+    expect(hints.join()).not.toMatch(/write again/i)
+  })
+
+  it('end for a dropped database only if it was there when they connected', async () => {
+    const { primary, replica, port } = await startMesh('', 'store')
+    const WHERE = 'SELECT inet_server_port(), count(*) FROM orders'
+    const WRITE = 'INSERT INTO orders VALUES (1) RETURNING id'
+    const old = await open(port)
+    await until('a read at the replica', async () => (await old(WHERE)) === replica.port)
+    const other = await open(port)
+    await other(WRITE)
+    await replica.sql('SELECT pg_wal_replay_pause()')
+    await until('a pause', () => replica.isReplayPaused())
+    await primary.sql('DROP DATABASE store WITH (FORCE)')
+    await primary.sql('CREATE DATABASE store')
+    await primary.sql(SCHEMA, 'store')
+    await until('the new database', async () => {
+      const write = await open(port)
+      return await write(WRITE).catch(({ code }: pg.DatabaseError) => {
+        expect(code).not.toBe('57P01')
+        return null
+      })
+    })
+
+    const [writer, idle] = [await open(port), await open(port)]
+    for (const sql of [WRITE, 'SHOW work_mem', WRITE]) await writer(sql)
+    await expect(old(WRITE)).rejects.toMatchObject({ code: '57P01' })
+    // The replica now ends the connection that the idle client has got for its login.
+    await replica.sql('SELECT pg_wal_replay_resume()')
+    await until('the replay', () =>
+      replica.sql(COUNT, 'store').then(
+        (count) => count === '3',
+        () => false,
+      ),
+    )
+    expect(await idle(COUNT)).toBe(3)
   })
 
   it("keep their positions in a synchronous failover, beside another's unsent rows", async () => {
