@@ -25,6 +25,7 @@ export interface Situation {
     | 'blockObstacle'
     | 'expectsPrimary'
     | 'standsForPrimary'
+    | 'isWithoutPrimary'
     | 'refusalOf'
     | 'isolation'
     | 'statements'
@@ -105,7 +106,14 @@ export function fitsAnyCopy(sql: string, messages: Buffer, kinds: Kinds, at: Sit
   return !isBound && !(records.wasLong(sql) && records.isLong(sql, valuesIn(messages)))
 }
 
-function needOfStatements({ messages, kinds }: Request, at: Situation): Verdict {
+/** A session that cannot write anyway loses nothing by a pin at its replica. */
+function withLocalPins(kinds: Kinds, { routes }: Situation): Kinds {
+  if (kinds?.some(({ onlyPins }) => onlyPins) !== true || !routes.isWithoutPrimary()) return kinds
+  return kinds.map((kind) => (kind.onlyPins === true ? { ...kind, server: 'any' } : kind))
+}
+
+function needOfStatements(request: Request, at: Situation): Verdict {
+  const [{ messages }, kinds] = [request, withLocalPins(request.kinds, at)]
   const { isReadOnly, staysAtPrimary } = at.traits
   // A read-only user writes nothing, whatever the kind of transaction or the error in the text.
   const relevant = isReadOnly ? (kinds ?? []).filter(({ step }) => step === null) : kinds
@@ -211,7 +219,7 @@ function needAtChosenReplica({ messages, kinds }: Request, at: Situation): Need 
     (server === 'primary' && effect !== 'write') ||
     (expectsPrimary && server !== 'any')
   const needsPrimary =
-    kinds?.some(differs) === true ||
+    withLocalPins(kinds, at)?.some(differs) === true ||
     (!at.traits.isReadOnly && leavesBatchOpen(messages)) ||
     (leavesForSettings(kinds, at) && movesUnnoticed(at))
   return needsPrimary ? 'write' : at.backend.need
