@@ -121,14 +121,17 @@ export class StatementClassifier {
     const mayRead =
       hasFormOfRead(facts) &&
       this.#misjudged.get(sql) === undefined &&
-      (await this.#areReads(facts.functions))
+      ((await this.#areReads(facts.functions)) || (await this.#code.isVolatileCheck(facts)))
     // A read-only transaction runs DECLARE, although that is no read.
     const effects =
       mayRead || facts.kind === 'DeclareCursorStmt' ? await this.#code.effectsOf(facts) : 0
     // A replica would grant a lock without asking the primary.
     const access =
       mayRead && (effects & (Effect.leavesState | Effect.locks)) === 0 ? 'read' : 'write'
-    const asksAge = facts.asksXidAge === true && !monitorsServer(facts.tables, facts.functions)
+    const asksAge =
+      facts.asksXidAge === true &&
+      !monitorsServer(facts.tables, facts.functions) &&
+      !this.#code.checksServer(facts)
     const asksPrimary = asksAge || (effects & Effect.asksPrimary) !== 0
     return asksPrimary ? { access, facts, asksPrimary } : { access, facts }
   }
@@ -150,7 +153,11 @@ export class StatementClassifier {
       const { functions, tables, uses } = kind
       const isRead = await (elsewhere?.areReads(functions) ?? this.#areReads(functions))
       const write = { ...WRITE, functions, tables, ...(uses && { uses }) }
-      const placed = await (elsewhere ?? this.#code).place(isRead ? kind : write)
+      const code = elsewhere ?? this.#code
+      const isCheck = !isRead && kind.effect === 'read' && (await code.isVolatileCheck(kind))
+      // A read-only client may still call no volatile function.
+      const check = { ...kind, harmless: undefined }
+      const placed = await code.place(isRead ? kind : isCheck ? check : write)
       // Only the server that has exported a snapshot knows it, and importers go to the primary.
       const exportsSnapshot = functions.some((name) => EXPORTS_SNAPSHOT.test(name))
       kinds.push(exportsSnapshot ? { ...placed, isGrantedByReplica: true } : placed)

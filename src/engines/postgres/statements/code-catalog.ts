@@ -2,7 +2,7 @@
 import { background } from '../../../base/background.ts'
 import { mayAct } from '../read-only/harmless-code.ts'
 import { CodeMap, Effect } from './code-map.ts'
-import { isPrimaryFunction, monitorsServer } from './server-objects.ts'
+import { isPrimaryFunction, monitorsServer, showsOnlyState } from './server-objects.ts'
 import type { StatementFacts } from './statement-facts.ts'
 import type { StatementKind } from './statement-kinds.ts'
 import { KNOWN_READS } from './statement-policy.ts'
@@ -18,6 +18,15 @@ const VALID_MS = 5_000
 const RETRY_MS = 2_000
 const AFTER_DOT = /\.\s*"?([\p{L}_][\p{L}\p{N}_$]*)/gu
 const ONLY_BUILT_IN = new CodeMap([])
+/** The effects of code that does more than look at its server. */
+const ACTS =
+  Effect.writes |
+  Effect.escapes |
+  Effect.leavesState |
+  Effect.pins |
+  Effect.locks |
+  Effect.needsPrimary |
+  Effect.hidesLocalSetting
 
 /**
  * Runs SQL, and returns the value of its last statement; null if the server is unavailable.
@@ -87,7 +96,41 @@ export class CodeCatalog {
       else await checked
     }
     // An old map also serves while the server cannot be asked for a newer one.
-    return (this.#code.map ?? ONLY_BUILT_IN).effectsOf(names)
+    const effects = (this.#code.map ?? ONLY_BUILT_IN).effectsOf(names)
+    const isCheck = (effects & Effect.asksPrimary) !== 0 && this.checksServer(used)
+    return isCheck ? (effects & ~Effect.asksPrimary) | Effect.asksOwnServer : effects
+  }
+
+  /** Applies `monitorsServer` to a statement together with the code behind its names. */
+  checksServer(used: Used): boolean {
+    const asked = this.map?.subjectsOf(allNamesOf(used))
+    if (asked === undefined || asked.has('data')) return false
+    const asksOnlyAges = asked.has('catalog') && !asked.has('transactions')
+    return asked.has('recovery') || asked.has('state') || asksOnlyAges
+  }
+
+  /**
+   * Whether the statement checks its server, and each of its volatile functions asks about recovery
+   * and changes nothing. A function is volatile unless its author says otherwise.
+   */
+  async isVolatileCheck(used: Used): Promise<boolean> {
+    const effects = await this.effectsOf(used)
+    const { map } = this
+    if (map === null || (effects & ACTS) !== 0 || !this.checksServer(used)) return false
+    const volatile = used.functions.map(nameOf).filter((name) => map.isVolatile(name))
+    const asksRecovery = (name: string): boolean => map.subjectsOf([`${name}(`]).has('recovery')
+    return volatile.length > 0 && volatile.every(asksRecovery)
+  }
+
+  /** Whether a read shows only the state of its server, which may therefore lag. */
+  #showsRecovery(used: Used, effects: number): boolean {
+    const { map } = this
+    if (map === null || (effects & ACTS) !== 0 || this.#isUnchecked(used)) return false
+    const asked = map.subjectsOf(allNamesOf(used))
+    const isPlain = (name: string): boolean =>
+      KNOWN_READS.has(nameOf(name)) || map.hasCode(`${nameOf(name)}(`)
+    const readsRows = asked.has('catalog') || asked.has('data')
+    return asked.has('recovery') && !readsRows && showsOnlyState([], used.functions, isPlain)
   }
 
   /** Whether none of the functions is volatile. Without a map only the usual ones pass. */
@@ -138,6 +181,13 @@ export class CodeCatalog {
       return { ...kind, server: 'primary', isGrantedByReplica: true }
     if ((effects & (Effect.needsPrimary | Effect.asksPrimary)) !== 0)
       return { ...kind, server: 'primary' }
+    // Without `uses`, a WITH query may hide a table.
+    const isPlainRead = kind.effect === 'read' && kind.uses !== undefined
+    if (isPlainRead && this.#showsRecovery(written, effects))
+      return { ...kind, server: 'own', effect: 'setting', shows: 'state' }
+    // The parser has taken the views of such a check for tables.
+    if (isPlainRead && kind.server === 'primary' && this.checksServer(written))
+      return { ...kind, server: 'own' }
     // State that a function leaves would be lost with its replica, so the load must not move it.
     const asksOwn =
       (effects & (Effect.asksOwnServer | Effect.leavesState)) !== 0 && kind.server === 'any'
@@ -211,7 +261,11 @@ function namesOf({ functions, tables }: Used): string[] {
   const called = monitorsServer(tables, functions)
     ? functions.filter((name) => !isPrimaryFunction(name))
     : functions
-  return [...tables.map(nameOf), ...called.map((name) => `${nameOf(name)}(`)]
+  return allNamesOf({ functions: called, tables })
+}
+
+function allNamesOf({ functions, tables }: Used): string[] {
+  return [...tables.map(nameOf), ...functions.map((name) => `${nameOf(name)}(`)]
 }
 
 function nameOf(qualified: string): string {

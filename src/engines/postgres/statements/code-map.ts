@@ -13,7 +13,15 @@ import {
   settingsIn,
   transactionSettingsIn,
 } from './code-text.ts'
-import { isPrimaryFunction, ROLE_SETTING, serverFor, showsXidAge } from './server-objects.ts'
+import {
+  isPrimaryFunction,
+  ROLE_SETTING,
+  serverFor,
+  showsXidAge,
+  type Subject,
+  subjectOfFunction,
+  subjectOfRelation,
+} from './server-objects.ts'
 import { HARMLESS_VOLATILE } from './statement-policy.ts'
 
 export const Effect = {
@@ -57,6 +65,17 @@ export const Effect = {
   writes: 1 << 20,
 } as const
 
+/** What code asks about. These bits spread like effects, but only `subjectsOf` returns them. */
+const SUBJECTS: Readonly<Record<Subject, number>> = {
+  recovery: 1 << 21,
+  state: 1 << 22,
+  catalog: 1 << 23,
+  age: 1 << 24,
+  transactions: 1 << 25,
+  data: 1 << 26,
+}
+const EFFECTS = SUBJECTS.recovery - 1
+
 /**
  * A row of `CODE_QUERY`.
  * - `function`, with its body; `volatile`: a volatile function in C.
@@ -64,6 +83,7 @@ export const Effect = {
  * - `read`, `write`: code that runs when a relation is read, or changed.
  * - `opaque`: a foreign table, or a domain with its checks.
  * - `primary`: a sequence or an unlogged table.
+ * - `table`: a relation that stores rows, or a view of PostgreSQL itself.
  * - `cascade`: a change of this table may change others. `operator`: code that runs without its
  *   name, as behind a symbol, or as the check of a domain within another type.
  */
@@ -77,6 +97,7 @@ export type StoredObject = readonly [
     | 'write'
     | 'opaque'
     | 'primary'
+    | 'table'
     | 'cascade'
     | 'operator',
   name: string,
@@ -115,6 +136,7 @@ const CLOCK =
   /^(?:now|today|tomorrow|yesterday|current_date|(?:age|timeofday|(?:statement|clock)_timestamp)\()$/
 /** Computed SQL may do anything. */
 const TRANSACTION_STATE = /\b(?:set_config|set\s+local|execute|refcursor|open\s+\S+\s+for)\b/i
+const COMPUTED_SQL = /\bexecute\b/i
 const TIES = Effect.readsNow | Effect.readsClock | Effect.tiesTransaction
 /** Built-in settings that any role may read. Those that change its rights come last. */
 const CONTEXT_SETTINGS = ['search_path', 'session_authorization', 'role']
@@ -126,6 +148,8 @@ const PINNING = Effect.runs | Effect.leavesState | Effect.pins
 export class CodeMap {
   readonly #effects = new Map<string, number>()
   readonly #volatile = new Set<string>()
+  /** The relations with code behind them, and the functions with a body as `name(`. */
+  readonly #stored = new Set<string>()
   /** The code that has a `lastval()` of its own, or of the write that runs it. */
   readonly #withOwnLastval = new Set<string>()
   /** The effects of operators and casts, which any statement may use without naming them. */
@@ -154,6 +178,11 @@ export class CodeMap {
     for (const [kind, written, code] of objects) {
       const name = written.toLowerCase()
       const key = keyOf(kind, name)
+      if (kind === 'table') {
+        this.#add(key, SUBJECTS[subjectOfRelation(name)])
+        continue
+      }
+      if (kind === 'read' || kind === 'function') this.#stored.add(key)
       if (kind === 'primary') this.#add(key, Effect.needsPrimary)
       if (mayDoAnything(kind, name, code)) this.#add(key, Effect.runs)
       if (kind === 'trigger') this.#add(key, Effect.tiesTransaction)
@@ -184,7 +213,8 @@ export class CodeMap {
         if (setting.includes('.')) localNames.add(setting)
         else if (!CONTEXT_SETTINGS.includes(setting)) this.#add(key, Effect.hidesLocalSetting)
       this.#add(key, stateShownBy(code))
-      if (showsXidAge(code)) this.#add(key, Effect.asksPrimary)
+      if (showsXidAge(code)) this.#add(key, Effect.asksPrimary | SUBJECTS.age)
+      if (COMPUTED_SQL.test(code)) this.#add(key, SUBJECTS.data)
       if (code === RETURNS_CURSOR) this.#add(key, Effect.asksOwnServer)
       const used = namesIn(code)
       for (const [, field = ''] of code.toLowerCase().matchAll(FIELD))
@@ -203,7 +233,7 @@ export class CodeMap {
     this.#unnamed =
       (unnamed & (Effect.runs | Effect.hidesLocalSetting)) |
       ((unnamed & TIES) === 0 ? 0 : Effect.tiesTransaction)
-    this.all = [...this.#effects.values()].reduce((all, effects) => all | effects, 0)
+    this.all = [...this.#effects.values()].reduce((all, effects) => all | effects, 0) & EFFECTS
     this.settingNames = [...settingNames]
     this.transactionSettings = [...localNames, ...CONTEXT_SETTINGS]
   }
@@ -218,10 +248,26 @@ export class CodeMap {
     return this.#volatile.has(name)
   }
 
+  /** Whether the map has the code of this relation, or of the function `name(`. */
+  hasCode(name: string): boolean {
+    return this.#stored.has(name)
+  }
+
+  /** Returns what a statement with these names asks about, also in the code behind them. */
+  subjectsOf(names: readonly string[]): ReadonlySet<Subject> {
+    const bits = names.reduce((all, name) => all | this.#effectsAndSubjectsOf(name), 0)
+    const subjects = Object.keys(SUBJECTS) as Subject[]
+    const found = new Set(subjects.filter((subject) => (bits & SUBJECTS[subject]) !== 0))
+    // The map may be older than a table.
+    for (const name of names)
+      if (!name.endsWith('(') && !this.hasCode(name)) found.add(subjectOfRelation(name))
+    return found
+  }
+
   /** The effects of `row.name`, if it may call code that ties a transaction to its server. */
   effectsAsColumn(name: string): number {
     const effects = this.#effects.has(name) ? (this.#effects.get(`${name}(`) ?? 0) : 0
-    return (effects & TIES) === 0 ? 0 : effects
+    return (effects & TIES) === 0 ? 0 : effects & EFFECTS
   }
 
   /**
@@ -251,7 +297,7 @@ export class CodeMap {
   #spread(users: ReadonlyMap<string, readonly string[]>): void {
     const changed = [...users.keys()]
     for (let name = changed.pop(); name !== undefined; name = changed.pop()) {
-      const effects = this.#effectsOf(name) & (name.startsWith('.') ? OF_SETTINGS : ~0)
+      const effects = this.#effectsAndSubjectsOf(name) & (name.startsWith('.') ? OF_SETTINGS : ~0)
       for (const user of users.get(name) ?? []) {
         const passed = this.#withOwnLastval.has(user) ? effects & ~Effect.readsLastval : effects
         if (this.#add(user, passed)) changed.push(user)
@@ -263,12 +309,16 @@ export class CodeMap {
     return (this.#effects.get(name) ?? 0) | builtInEffects(name)
   }
 
+  #effectsAndSubjectsOf(name: string): number {
+    return this.#effectsOf(name) | builtInSubject(name)
+  }
+
   /** The effects of a statement with these names. */
   effectsOf(names: Iterable<string>, isWriting = false): number {
     let effects = this.#unnamed
     for (const name of names)
       effects |= this.#effectsOf(name) | (isWriting ? (this.#effects.get(changeOf(name)) ?? 0) : 0)
-    return effects
+    return effects & EFFECTS
   }
 }
 
@@ -288,13 +338,13 @@ export function stateShownBy(code: string): number {
 
 /** An object without code is a volatile function, a sequence, or a foreign or unlogged table. */
 function definitionOf([kind, written, code]: StoredObject): Definition[] {
-  if (kind === 'trigger' || kind === 'fires' || kind === 'write') return []
+  if (kind === 'trigger' || kind === 'fires' || kind === 'write' || kind === 'table') return []
   const lower = written.toLowerCase()
   const name = kind === 'volatile' || kind === 'operator' ? keyOf(kind, lower) : lower
   const varies =
     code === null
       ? kind === 'volatile' || kind === 'primary' || kind === 'opaque'
-      : kind !== 'cascade' && (mayBeVolatile(code) || /\bexecute\b/i.test(code))
+      : kind !== 'cascade' && (mayBeVolatile(code) || COMPUTED_SQL.test(code))
   return [{ name, code: code ?? '', varies }]
 }
 
@@ -312,6 +362,12 @@ function keyOf(kind: StoredObject[0], name: string): string {
   if (kind === 'function' || kind === 'volatile' || kind === 'trigger') return `${name}(`
   if (kind === 'write' || kind === 'fires' || kind === 'cascade') return changeOf(name)
   return kind === 'operator' ? '' : name
+}
+
+function builtInSubject(name: string): number {
+  if (!name.endsWith('(')) return 0
+  const subject = name.includes('_to_xml') ? 'data' : subjectOfFunction(name.slice(0, -1))
+  return subject === null ? 0 : SUBJECTS[subject]
 }
 
 function builtInEffects(name: string): number {

@@ -32,6 +32,9 @@ const STATE_VIEW = builtIn(
   'pg_catalog|public',
 )
 
+/** The part of that state which only code for replicas, or for both roles, asks for. */
+const RECOVERY = builtIn('pg_is_in_recovery pg_last_wal_* pg_last_xact_* pg_stat_wal_receiver')
+
 /** Functions and views about one server's files. Unlogged tables are empty on replicas. */
 const FILE_FUNCTION = builtIn(`
   pg_relation_size pg_table_size pg_indexes_size pg_total_relation_size pg_database_size
@@ -76,6 +79,20 @@ export function monitorsServer(tables: readonly string[], functions: readonly st
   const asksOnlyAges =
     tables.length > 0 && functions.every((name) => !isPrimaryFunction(name) || AGE.test(name))
   return (asksState || asksOnlyAges) && tables.every((name) => CATALOG.test(name))
+}
+
+/** What a built-in function or a relation adds to the questions of `monitorsServer`. */
+export type Subject = 'recovery' | 'state' | 'catalog' | 'age' | 'transactions' | 'data'
+
+export function subjectOfFunction(name: string): Subject | null {
+  if (isPrimaryFunction(name)) return AGE.test(name) ? 'age' : 'transactions'
+  if (STATE_FUNCTION.test(name)) return RECOVERY.test(name) ? 'recovery' : 'state'
+  return FILE_FUNCTION.test(name) ? 'catalog' : null
+}
+
+export function subjectOfRelation(name: string): Subject {
+  if (STATE_VIEW.test(name)) return RECOVERY.test(name) ? 'recovery' : 'state'
+  return CATALOG.test(name) ? 'catalog' : 'data'
 }
 
 export function isPrimaryFunction(name: string): boolean {

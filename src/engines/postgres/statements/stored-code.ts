@@ -104,6 +104,8 @@ WITH stored AS (
   UNION ALL SELECT 'opaque', typname, (
     SELECT concat(string_agg(pg_get_constraintdef(oid), ' ')) FROM pg_constraint WHERE contypid = pg_type.oid
   ) FROM pg_type WHERE typtype = 'd' AND oid >= ${FIRST_USER_OID}
+  UNION ALL SELECT DISTINCT 'table', relname, NULL FROM pg_class
+    WHERE relkind IN ('r', 'p', 'm', 'f') AND relpersistence <> 't' OR relkind = 'v' AND oid < ${FIRST_USER_OID}
   UNION ALL SELECT 'primary', relname, NULL FROM ${ONLY_AT_PRIMARY}
   UNION ALL SELECT 'cascade', relname, (
     SELECT 'update ' || string_agg(quote_ident(other.relname), ' ') FROM pg_class other WHERE other.oid IN (

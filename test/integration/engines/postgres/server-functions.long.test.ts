@@ -46,6 +46,8 @@ const STABLE_FUNCTIONS = `SELECT DISTINCT proname FROM pg_proc
   WHERE provolatile = 's' AND oid < 16384 AND 'internal'::regtype <> ALL (proargtypes)
     AND oid NOT IN (SELECT unnest(ARRAY[typinput, typoutput, typsend]::oid[]) FROM pg_type)`
 
+const LOG_END =
+  'CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END'
 const SCHEMA = `CREATE TABLE notes AS SELECT now() AS at;
   CREATE VIEW seen AS SELECT txid_current_snapshot()::text;
   CREATE VIEW ages AS SELECT age(xmin) FROM notes;
@@ -54,7 +56,16 @@ const SCHEMA = `CREATE TABLE notes AS SELECT now() AS at;
   CREATE FUNCTION horizon() RETURNS xid8 STABLE LANGUAGE sql
     AS 'SELECT pg_snapshot_xmin(pg_catalog."pg_current_snapshot"())';
   CREATE FUNCTION oldest() RETURNS int STABLE LANGUAGE sql AS 'SELECT max(age(n.xmin)) FROM notes n';
-  CREATE VIEW nested AS SELECT horizon()`
+  CREATE VIEW nested AS SELECT horizon();
+  CREATE VIEW health AS SELECT ${LOG_END} AS lsn;
+  CREATE VIEW health_text AS SELECT lsn::text FROM health;
+  CREATE VIEW wraparound AS SELECT max(age(datfrozenxid)) FROM pg_database;
+  CREATE VIEW standbys AS SELECT count(*), max(replay_lsn) AS lsn FROM pg_stat_replication;
+  CREATE FUNCTION log_end() RETURNS pg_lsn STABLE LANGUAGE sql AS 'SELECT lsn FROM health';
+  CREATE FUNCTION probe() RETURNS pg_lsn LANGUAGE plpgsql AS 'BEGIN RETURN ${LOG_END}; END';
+  CREATE FUNCTION poll() RETURNS text STABLE LANGUAGE sql
+    AS 'SELECT concat(pg_is_in_recovery(), pg_current_snapshot()) FROM notes';
+  CREATE VIEW noted_health AS SELECT lsn FROM health, notes`
 const PORT = 'SELECT inet_server_port() AS port'
 const AT_PRIMARY = [
   ', pg_current_snapshot()::text',
@@ -66,7 +77,9 @@ const AT_PRIMARY = [
   ", age('3'::xid)",
   ', horizon()::text',
   ', oldest()',
-  ...['seen', 'ages', 'fates', 'nested'].map((view) => ` FROM ${view}`),
+  ', poll()',
+  ' FROM health, notes',
+  ...['seen', 'ages', 'fates', 'nested', 'noted_health'].map((view) => ` FROM ${view}`),
 ]
 const AT_ANY_COPY = [
   ", age(at)::text, age(at, now())::text, to_char(at, 'YYYY'), current_setting('TimeZone') FROM notes",
@@ -180,7 +193,11 @@ describe.skipIf(postgresBin === null)('the functions of PostgreSQL', () => {
   })
 
   it.each([
-    ', CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END',
+    `, ${LOG_END}`,
+    ...['health', 'health_text', 'wraparound'].map((view) => ` FROM ${view}`),
+    ', log_end()',
+    ', probe()',
+    ', CASE WHEN count > 0 THEN pg_current_wal_lsn() - lsn END FROM standbys',
     ', max(age(backend_xmin)) FROM pg_stat_activity',
     ', mxid_age(relminmxid), age(relfrozenxid) FROM pg_class',
   ])("describe the node's own server in a check of it: %s", async (rest) => {
@@ -188,6 +205,30 @@ describe.skipIf(postgresBin === null)('the functions of PostgreSQL', () => {
     for (const name of ['first', 'second']) ports.push(await (await connectTo(name))(PORT + rest))
     expect(ports).toEqual([primary.port, replica.port])
     expect(await libraryOf('second')(PORT + rest)).toBe(replica.port)
+  })
+
+  it('describe a replica that lags, also in a stored check', async () => {
+    const ask = await connectTo('second')
+    await replica.sql('SELECT pg_wal_replay_pause()')
+    onTestFinished(async () => void (await replica.sql('SELECT pg_wal_replay_resume()')))
+    await until('a pause', () => replica.isReplayPaused())
+    await ask('UPDATE notes SET at = at')
+    for (const check of ['lsn FROM health_text', 'log_end()', 'probe()']) {
+      const lsn = await ask(`SELECT c::text AS port FROM (SELECT ${check}) AS one (c)`)
+      expect([check, lsn]).toEqual([check, await replica.sql('SELECT pg_last_wal_replay_lsn()')])
+    }
+  })
+
+  it('leave SET temp_buffers at a replica only if a hint rules the primary out', async () => {
+    const SET = "SET temp_buffers = '9MB'"
+    for (const before of [[], ['BEGIN READ ONLY']]) {
+      const ask = await connectTo('second')
+      for (const sql of ["SET reedbase.route = 'local-only'", ...before, SET]) await ask(sql)
+      expect(await ask(`${PORT} WHERE current_setting('temp_buffers') = '9MB'`)).toBe(replica.port)
+    }
+    const writer = await connectTo('second')
+    for (const sql of [PORT, SET, 'UPDATE notes SET at = at']) await writer(sql)
+    expect(await writer(PORT)).toBe(primary.port)
   })
 
   it('move a read-only transaction to the primary', async () => {
