@@ -148,6 +148,11 @@ export interface QueryEngine {
    * Null while it is ready, or when the reason is unknown.
    */
   refusal?(): MeshError | null
+  /**
+   * Why a ready engine cannot begin or answer any read at the moment; null if it can. Reads then go
+   * to other copies if there are any, and otherwise wait. Called for each read, so it must be cheap.
+   */
+  stall?(): 'frozen' | 'no-connection' | null
   /** Why a copy that is ready does not catch up with its primary; null if it does. */
   problem?(): MeshError | null
   /**
