@@ -2,15 +2,14 @@
 import { formatDuration } from '../base/duration-text.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import type { Copy } from './copies/copy.ts'
+import type { AvoidedCopy } from './copies/core/trouble.ts'
 import type { Database } from './database.ts'
 import type { CopyProblemView } from './views.ts'
 
-/** The router's findings about servers that answer reads slowly. */
-export interface SlowReads {
-  slownessOf(
-    database: Database,
-    peerId: string,
-  ): { readonly hereMs: number; readonly elsewhereMs: number | null } | null
+/** The copies that this node's reads have left for more than a moment. */
+export interface Avoided {
+  at(database: Database, peerId: string): AvoidedCopy | null
+  list(): AvoidedCopy[]
 }
 
 /** A shorter lag comes and goes with bursts of writes. */
@@ -49,18 +48,11 @@ export function lagProblem(copy: Copy | null): CopyProblemView | null {
   }
 }
 
-export function slowProblem(
-  reads: SlowReads | undefined,
+export function avoidedProblem(
+  avoided: Avoided | undefined,
   database: Database,
   peerId: string,
 ): CopyProblemView | null {
-  const slowness = reads?.slownessOf(database, peerId) ?? null
-  if (slowness === null) return null
-  const { hereMs, elsewhereMs } = slowness
-  const elsewhere = elsewhereMs === null ? '' : ` and ${formatDuration(elsewhereMs)} elsewhere`
-  return {
-    reason: `a read takes ${formatDuration(hereMs)} there${elsewhere}, so that reads go to other copies`,
-    nextStep:
-      'Check the locks, the disk and the load of the server. Reads return when it is fast again.',
-  }
+  const copy = avoided?.at(database, peerId) ?? null
+  return copy && { reason: `it ${copy.reason}`, nextStep: copy.nextStep }
 }

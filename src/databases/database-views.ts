@@ -13,8 +13,8 @@ import {
   copyProblem,
   lagProblem,
   ORPHANED_REASON,
-  slowProblem,
-  type SlowReads,
+  avoidedProblem,
+  type Avoided,
 } from './copy-problems.ts'
 import type { Database } from './database.ts'
 import type { Databases } from './databases.ts'
@@ -51,7 +51,7 @@ export interface DatabaseViewsDeps {
     readonly driver: Pick<LoadPlane['driver'], 'lastReadingWallMs'>
   }
   readonly latency: Pick<LatencyPlane, 'peers' | 'health'>
-  readonly readTimes?: SlowReads
+  readonly avoided?: Avoided
   readonly readShares?: { recent(database: string): ReadsView | null }
   readonly clock: Clock
 }
@@ -238,7 +238,7 @@ export class DatabaseViews {
 
   #slowness(database: Database, peerId: string): Assessment | null {
     const problem =
-      lagProblem(database.copyAt(peerId)) ?? slowProblem(this.#deps.readTimes, database, peerId)
+      lagProblem(database.copyAt(peerId)) ?? avoidedProblem(this.#deps.avoided, database, peerId)
     return problem && { status: 'degraded', reason: problem.reason }
   }
 

@@ -185,6 +185,11 @@ export class Database {
     return this.listedAt(peerId) ?? this.#servers.leavingAt(peerId) ?? this.#atPeer(peerId)
   }
 
+  /** The engine of the local copy or of a listed server. */
+  engineAt(peerId: string): QueryEngine | undefined {
+    return (peerId === this.#deps.self.peerId ? this.#local : this.listedAt(peerId))?.engine
+  }
+
   /** The place of the nearest copy that answers, and fits. */
   nearestCopy(fits: (copy: Copy) => boolean = () => true): string | undefined {
     const distanceMs = (id: string): number => this.copyAt(id)?.roundTripMs ?? Number.MAX_VALUE

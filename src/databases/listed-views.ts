@@ -4,7 +4,7 @@ import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
 import type { LoadPlane } from '../mesh/load/open-load.ts'
 import { isActive } from '../mesh/membership/core/members/member-table.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
-import { copyProblem, lagProblem, slowProblem, type SlowReads } from './copy-problems.ts'
+import { copyProblem, lagProblem, avoidedProblem, type Avoided } from './copy-problems.ts'
 import type { RemoteCopy } from './copies/remote-copies.ts'
 import type { Database } from './database.ts'
 import type { ListedServer } from './listed/listed-server.ts'
@@ -15,7 +15,7 @@ export interface ListedViewsDeps {
   readonly membership: Pick<MembershipPlane, 'nameOf'>
   readonly load: Pick<LoadPlane, 'peers'>
   readonly latency: Pick<LatencyPlane, 'health'>
-  readonly readTimes?: SlowReads
+  readonly avoided?: Avoided
 }
 
 const NO_ANSWER = {
@@ -87,7 +87,7 @@ export class ListedViews {
   }
 
   #problemOf(database: Database, { address, ready, engine }: ListedServer): CopyProblemView | null {
-    const { readTimes, latency } = this.#deps
+    const { avoided, latency } = this.#deps
     if (!ready) return copyProblem(engine) ?? NO_ANSWER
     const refused = database.refusedPrimary(address)
     if (refused !== null)
@@ -98,7 +98,7 @@ export class ListedViews {
     const problem =
       copyProblem(engine) ??
       lagProblem(database.copyAt(address)) ??
-      slowProblem(readTimes, database, address)
+      avoidedProblem(avoided, database, address)
     const { latencyMs } = latency.health.thresholds(database.name)
     if (problem !== null || (engine.roundTripMs ?? 0) <= latencyMs) return problem
     return {

@@ -129,12 +129,12 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const { options, plugins, publish, clock, random } = context
     const forRoutes = { options, publish, membership, load, latency, databases, clock, random, log }
     const routing = closers.keep('routing', await openRouting({ ...forRoutes, memberViews }))
-    const { readTimes, readShares } = routing
+    const { avoided, readShares } = routing
     const databaseViews = new DatabaseViews({
       ...mesh,
       databases,
       copyWatch,
-      readTimes,
+      avoided,
       readShares,
     })
     const pauses = closers.keep('pauses', await openPauses({ ...context, databases }))

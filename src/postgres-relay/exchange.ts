@@ -34,7 +34,9 @@ import type { Setback } from './core/session.ts'
 import type { ReopenedBlock } from './failures/client-block.ts'
 import { DeliveryMachine } from './failures/delivery-machine.ts'
 import { isInBlockAfter, lostWith } from './failures/lost-work.ts'
-import { ReplicaAnswer } from './failures/replica-answer.ts'
+import { ReadRescue, type RescuedSession } from './read-rescue.ts'
+import { isReplicaRefusal, ReplicaAnswer } from './failures/replica-answer.ts'
+import { QUERY_CANCELLED } from './failures/cancelled-batch.ts'
 import { asFatal } from './failures/report.ts'
 import { SentMessages } from './failures/sent-messages.ts'
 import { ShapeWatch } from './failures/shape-watch.ts'
@@ -42,7 +44,7 @@ import type { RelayDeps } from './inspection.ts'
 import { guardedReceiver } from '../engines/postgres/links/guarded-receiver.ts'
 import { Listening } from './listening/listening.ts'
 import { sharedListenerOf } from './listening/shared-listener.ts'
-import { needsReplicaTime } from './need.ts'
+import { fitsAnyCopy, needsReplicaTime } from './need.ts'
 import { Translator } from './translation/translator.ts'
 import type { Request } from './request.ts'
 import type { Routes } from './routing/routes.ts'
@@ -74,6 +76,10 @@ export interface ExchangeOwner {
   readonly isPassing: boolean
   /** Takes the server's bytes during such a read. Returns false if they are for the translator. */
   handlePlainData(chunk: Buffer): boolean
+  /** Lets the translator learn of that read. */
+  leavePlainWay(): void
+  /** Whether a read could leave the primary, once that has failed it with this error. */
+  couldLeaveAfter(error: ReportFields): boolean
   /** Returns whether the session has left the connection. */
   handleSetback(incident: Incident): boolean
   /** The server has answered everything, and no transaction is open. */
@@ -110,6 +116,8 @@ export class Exchange implements LinkReceiver {
   readonly sent = new SentMessages()
   readonly #replicaAnswer = new ReplicaAnswer()
   readonly watch: ShapeWatch
+  /** Null without a record of reads. */
+  readonly rescue: ReadRescue | null
   readonly #ties: BlockTies
   /**
    * The named portal of the replica's batch. While it is `watched`, the batch leaves the replica if
@@ -175,13 +183,45 @@ export class Exchange implements LinkReceiver {
     const onLong = guarded(() => owner.handleSetback({ setback: 'long-read' }), fail)
     this.watch = new ShapeWatch(clock, statements.records, onLong)
     this.#ties = new BlockTies(statements)
+    const { rescues = null } = inspection.postgresServers
+    this.rescue = rescues && new ReadRescue(rescues, this.#asRescued(fail))
+  }
+
+  #asRescued(fail: () => void): RescuedSession {
+    const [owner, { backend, translator, sent, routes }] = [this.#owner, this]
+    return {
+      routes,
+      fail,
+      unanswered: () => {
+        if (owner.isPassing) owner.leavePlainWay()
+        return sent.isEmpty || sent.isAnswered || owner.isClosed ? null : sent.request
+      },
+      isReadAtReplica: () => backend.isOnReplica && backend.need === 'read',
+      isReadAtPrimary: async () => {
+        const { request } = sent
+        const [sql, ...others] = request?.texts.run ?? []
+        if (request === null || sql === undefined || others.length > 0) return false
+        const kinds = await routes.statements.find([sql])
+        const isLone = sent.request === request && request.firstBatch === request
+        const isWhole =
+          isLone && !translator.isBatchOpen && !backend.isShared && !backend.isOnReplica
+        const isRead = isWhole && fitsAnyCopy(sql, request.messages, kinds, this)
+        return isRead && owner.couldLeaveAfter(QUERY_CANCELLED)
+      },
+      leave: (report) => owner.handleSetback({ setback: 'trouble', ...(report && { report }) }),
+      cancel: () => backend.link?.cancel(),
+      pass: (bytes, isSpent) => {
+        this.#pass(bytes)
+        if (isSpent && backend.link !== null && translator.isIdle) this.abandon()
+      },
+    }
   }
 
   /** Whether the client's messages have to wait for the server's answer, or for its end. */
   isBusy(): boolean {
     const { translator, backend, sent } = this
     if (!translator.isReady || translator.isHolding || translator.errors.fatal !== null) return true
-    if (backend.reset?.isSent === true) return true
+    if (backend.reset?.isSent === true || this.rescue?.held) return true
     if (translator.isQuiet) return false
     if (translator.isBatchOpen) return backend.isOnReplica && !sent.isAnswered && sent.isPreparation
     return this.#takesOneBatch || (backend.isShared && !translator.isCopying)
@@ -275,6 +315,8 @@ export class Exchange implements LinkReceiver {
         : undefined
     } else if ((reason === 'long-read' || reason === 'fetch-size') && sent.isEmpty)
       this.watch.handleSentToPrimary(request)
+    if (sent.isEmpty && this.routes.hasOtherCopies)
+      this.rescue?.handleSent(this.clock.nowMs(), request)
     sent.add(request, isInTransaction)
     const standIns = terms.standIns?.length ? standInsOf(terms.standIns, keptTime) : keptTime
     this.write(translator.toServer(messages, standIns))
@@ -338,8 +380,9 @@ export class Exchange implements LinkReceiver {
     const { backend, sent } = this
     const chunk = backend.reset?.isSent === true ? this.#afterReset(received) : received
     if (chunk === null || this.#owner.handlePlainData(chunk)) return
-    if (backend.isOnReplica && !sent.isEmpty && !sent.isAnswered) this.#holdBack(chunk)
-    else {
+    const isFirst = !sent.isEmpty && !sent.isAnswered
+    if (isFirst && backend.isOnReplica) this.#holdBack(chunk)
+    else if (!isFirst || !this.routes.hasOtherCopies || this.rescue?.holds(chunk) !== true) {
       this.watch.bytes += chunk.length
       this.#pass(chunk)
     }
@@ -371,7 +414,10 @@ export class Exchange implements LinkReceiver {
     if (!Buffer.isBuffer(answer)) {
       backend.handleHeard()
       const { completed } = held
-      if (this.#owner.handleSetback({ setback: 'refusal', report: answer, completed })) return
+      const hasLeft = isReplicaRefusal(answer)
+        ? this.#owner.handleSetback({ setback: 'refusal', report: answer, completed })
+        : this.rescue?.handleFault(answer)
+      if (hasLeft === true) return
       sent.isAnswered = true
       return this.#pass(held.take())
     }
@@ -408,6 +454,7 @@ export class Exchange implements LinkReceiver {
     const messages = translator.toClient(chunk)
     if (messages.length > 0) {
       this.sent.isAnswered = true
+      if (this.rescue !== null) this.rescue.sinceMs = null
       if (!this.tell(messages)) this.backend.link?.pause()
     }
     if (this.#warning !== null) this.warn(this.#warning)
@@ -460,6 +507,7 @@ export class Exchange implements LinkReceiver {
     if (transaction.keptTime?.isOver === true && isFailed)
       current.change({ keptTime: new KeptTime(null) })
     this.watch.handleAnswered(this.runs.outcome)
+    this.rescue?.handleAnswered(this.clock, this.runs.outcome === 'failed' ? this.runs.code : null)
     if (backend.isOnReplica && translator.isInTransaction) this.#recordBatch(translator.completed)
     else if (backend.isOnReplica) {
       if (transaction.movable === 'may-write' && backend.block.reads > 0)
@@ -539,6 +587,7 @@ export class Exchange implements LinkReceiver {
     if (this.isFull) this.#setFull(false)
     this.sent.clear()
     this.#replicaAnswer.clear()
+    this.rescue?.handleDetached()
     this.runs.handleDetached()
     this.#portal = null
     this.wake()

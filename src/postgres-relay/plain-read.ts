@@ -77,18 +77,19 @@ export class PlainRead {
   }
 
   send(): void {
-    const { routes, translator, backend, runs, watch, clock } = this.#exchange
+    const { routes, translator, backend, runs, watch, rescue, clock } = this.#exchange
     routes.consistency.admit(this.request, this.permit)
     translator.handlePlainSent(this.#statement.marks)
     runs.setWaiting(true)
     this.#sentMs = clock.nowMs()
     if (backend.isOnReplica) watch.handleSentToReplica(this.#sentMs)
+    if (routes.hasOtherCopies) rescue?.handleSent(this.#sentMs, this.request)
     this.#exchange.write(this.request.messages)
   }
 
   /** Passes the chunk on if it is the whole answer, with nothing but rows. Returns whether so. */
   handleData(chunk: Buffer): boolean {
-    const { translator, backend, runs, watch } = this.#exchange
+    const { translator, backend, runs, watch, rescue } = this.#exchange
     const { parseComplete, bindComplete, rowDescription, dataRow } = BackendMessage
     const ready = chunk.length - BODY - 1
     if (chunk[ready] !== BackendMessage.ready || chunk[ready + BODY] !== IDLE) return false
@@ -110,6 +111,7 @@ export class PlainRead {
     translator.handlePlainAnswer(this.request.messages[0], this.#statement)
     runs.handlePlainRead(this.#statement, this.#sentMs, rows)
     watch.handleAnswered('done')
+    if (rescue !== null) rescue.sinceMs = null
     if (!this.#exchange.tell(chunk)) backend.link?.pause()
     backend.handleHeard()
     return true

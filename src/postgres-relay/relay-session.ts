@@ -22,7 +22,7 @@ import { isInBlockAfter } from './failures/lost-work.ts'
 import { isIgnored, Refusals } from './failures/refusals.ts'
 import { isFatal, reportOf } from './failures/report.ts'
 import { FORBIDDEN_TEXT } from './failures/server-errors.ts'
-import { recover } from './failures/setbacks.ts'
+import { couldLeaveAfter, recover } from './failures/setbacks.ts'
 import { greet } from './greetings.ts'
 import { Inbox, type Arrival } from './inbox.ts'
 import type { RelayDeps } from './inspection.ts'
@@ -136,7 +136,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
   }
 
   receive(messages: Buffer): void {
-    this.#leavePlainWay()
+    this.leavePlainWay()
     const isAtRest = this.#state === 'idle' && this.#guard === null && this.#inbox.isClear
     if (isAtRest && !this.#refusals.isSkipping) {
       this.#facts.plainRead = PlainRead.begin(messages, this.#exchange, this.#reader)
@@ -244,7 +244,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     const finish = (permit: Permit | null): void => {
       if (this.#facts.plainRead !== read) return
       read.permit = permit
-      if (permit === null) this.#leavePlainWay()
+      if (permit === null) this.leavePlainWay()
       else this.#advance()
     }
     read.hold(guarded(finish, this.#endByBug))
@@ -252,7 +252,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
 
   handlePlainData(chunk: Buffer): boolean {
     if (this.#state !== 'passing' || this.#facts.plainRead?.handleData(chunk) !== true) {
-      this.#leavePlainWay()
+      this.leavePlainWay()
       return false
     }
     this.#facts.plainRead = null
@@ -262,7 +262,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
   }
 
   /** Lets the general way take over a plain read. Whatever else happens calls this first. */
-  #leavePlainWay(): void {
+  leavePlainWay(): void {
     const read = this.#facts.plainRead
     if (read === null) return
     this.#facts.plainRead = null
@@ -410,6 +410,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     // A later Bind must not run the statement that the client has meant to replace.
     if (failed === null || replacesUnnamed(failed.messages)) exchange.translator.forgetUnnamed()
     exchange.delivery.handleFailed(isInBlock)
+    exchange.routes.left.length = 0
     this.#reader.handleUndone()
     exchange.tell(this.#refusals.refuse(report, isOpen, isInBlock))
   }
@@ -454,7 +455,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
   }
 
   handleSetback(incident: Incident): boolean {
-    this.#leavePlainWay()
+    this.leavePlainWay()
     const { sent, delivery, hasTerminated } = this.#exchange
     if (hasTerminated && incident.setback === 'loss') {
       this.end(null)
@@ -473,6 +474,12 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     this.#state = 'waiting'
     this.#await(Promise.resolve())
     return true
+  }
+
+  couldLeaveAfter(error: ReportFields): boolean {
+    // A later request that is on its way could reach the server in between.
+    const isAlone = this.#attempt === null && this.#state !== 'closing'
+    return isAlone && couldLeaveAfter(this.#exchange, error)
   }
 
   handleIdle(): void {
@@ -501,7 +508,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
   }
 
   cancel(): void {
-    this.#leavePlainWay()
+    this.leavePlainWay()
     const { translator, backend, sent } = this.#exchange
     const isRunning = !translator.isQuiet && translator.isReady
     this.#waits.isCancelled = this.#state !== 'idle' && (!isRunning || translator.isBatchOpen)
@@ -511,7 +518,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
   }
 
   async drain(signal: AbortSignal): Promise<void> {
-    this.#leavePlainWay()
+    this.leavePlainWay()
     const { translator, routes } = this.#exchange
     if (translator.isIdle && !this.#hasRequest && routes.hasGreeted) return
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -583,6 +590,10 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
 
   get route(): RouteReport | null {
     return this.#exchange.routes.report
+  }
+
+  get isShortage(): boolean {
+    return this.#exchange.routes.isShortage
   }
 
   get server(): string | undefined {

@@ -62,6 +62,8 @@ export class StatementRuns {
   #mayCommitWrite = false
   /** The worst outcome since this was last reset. */
   outcome: BatchOutcome = 'done'
+  /** The SQLSTATE of the last error. */
+  code = ''
 
   /** With null, nothing is recorded. */
   constructor(deps: StatementRunsDeps | null = null) {
@@ -233,6 +235,7 @@ export class StatementRuns {
 
   handleError(code: string): void {
     this.outcome = 'failed'
+    this.code = code
     this.#mayCommitWrite = false
     this.#isCopyIn = false
     // A statement that fails while it is prepared was never executed.

@@ -30,7 +30,7 @@ import { UnservedClassifier } from './placement/unserved-classifier.ts'
 import { Waits } from './placement/waits.ts'
 import { QueryService, type QueryServiceDeps } from './query-service.ts'
 import { Hedging } from './routing/core/hedging.ts'
-import { canRelieve } from './routing/core/load-sharing.ts'
+import { canRelieve } from './routing/core/pressure.ts'
 import { RetryBudget } from './routing/core/retry-budget.ts'
 import type { StrategyFactory } from './routing/core/strategies/registry.ts'
 import { DatabaseStrategies } from './routing/database-strategies.ts'
@@ -39,7 +39,6 @@ import type { RoutingDeps, RoutingPlane } from './routing/open-routing.ts'
 import { PriceRouting } from './routing/price-routing.ts'
 import { ReadBalance } from './routing/read-balance.ts'
 import { isShortThroughPeer, type ReadShares } from './routing/read-shares.ts'
-import { ServiceWatch } from './routing/service-times.ts'
 import type { Discovery } from '../databases/discovery/open-discovery.ts'
 import type { PausesPlane } from '../databases/pauses/open-pauses.ts'
 import { withPauses } from './paused-queries.ts'
@@ -289,8 +288,7 @@ function openPlacement(
     ...local,
     databases,
     refusalOf: (access) => deps.membership.partitions.refusalOf(access),
-    createAdmission: () =>
-      new AdmissionDriver(new Admission(options.routing.gate), clock, new ServiceWatch(clock)),
+    createAdmission: () => new AdmissionDriver(new Admission(options.routing.gate), clock),
   })
   closers.add('queries of listed servers', () => listed.stop())
   const service = new QueryService({
@@ -328,7 +326,7 @@ function openPlacement(
       queue: admissionCounters(admission),
       sharedReads: sharedReads.counters,
       returning: waits.counters,
-      ...admission.services.counters,
+      ...deps.routing.avoided.counters,
     }),
   }
 }
@@ -415,7 +413,6 @@ function peerDeps(
   listed: ListedQueries,
 ) {
   const { connections, directory, experience, refusals } = routing
-  const { services } = routing.admission
   const { twoHop, health } = latency
   return {
     self: membership.self,
@@ -457,14 +454,8 @@ function peerDeps(
     requestProbes: (candidates) => {
       experience.requestProbes(candidates)
     },
-    onDispatch: (peerId, request) => {
-      experience.handleDispatch(peerId)
-      services.handleDispatch(request)
-    },
-    onOutcome: (peerId, attempt) => {
-      experience.handleOutcome(peerId, attempt)
-      services.handleOutcome(attempt)
-    },
+    onDispatch: (peerId) => experience.handleDispatch(peerId),
+    onOutcome: (peerId, attempt) => experience.handleOutcome(peerId, attempt),
     onDelivered: (peerId, traffic) => {
       if (!isListed(peerId)) latency.service.handleQuery(clock.nowMs(), peerId, traffic)
     },

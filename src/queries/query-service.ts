@@ -60,6 +60,8 @@ interface Caller {
   readonly placed: PlacedRequest
   readonly rights: ClientRights | null
   readonly client: object | undefined
+  /** Also aborts when a read leaves for another copy. */
+  readonly signal: AbortSignal
 }
 
 export class QueryService {
@@ -222,8 +224,8 @@ export class QueryService {
       signal,
       deadlineMs,
       watch,
-      runHere: (covered, route, position) =>
-        this.#runHere(covered, { placed, rights, client }, route, position),
+      runHere: (covered, route, until, position) =>
+        this.#runHere(covered, { placed, rights, client, signal: until }, route, position),
     }
     let response: QueryResponse
     let ranAs = access
@@ -369,11 +371,11 @@ export class QueryService {
 
   async #runHere(
     request: QueryRequest,
-    { placed, rights, client }: Caller,
+    { placed, rights, client, signal }: Caller,
     route: RouteReport,
     position: string | undefined,
   ): Promise<QueryResponse> {
-    const { signal, deadlineMs, hints, watch } = placed
+    const { deadlineMs, hints, watch } = placed
     const { self, sessions, sharedReads } = this.#deps
     const { database, access, after } = request
     const engine = this.#engineOf(database)

@@ -45,7 +45,7 @@ export interface QueryWatch {
   handleDecision(
     kind: RouteReport['decision'] | 'refuse',
     decisionUs: number,
-    explanation: Pick<RouteReport, 'reason' | 'strategy'>,
+    explanation: Pick<RouteReport, 'reason' | 'strategy'> & { readonly isShortage?: boolean },
   ): void
   /** The query is sent to that peer. */
   handleAttempt(peerId: string): void

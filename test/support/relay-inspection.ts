@@ -82,7 +82,7 @@ export function relayInspection(servers: RelayedServers): RelayInspection {
     selfPeerId: 'primary',
     databases: { get: () => owner },
     placement: { connect, openSessions },
-    readTimes: { costMsOf: () => 1, isPrimaryFar: () => false, slownessOf: () => null },
+    readTimes: { costMsOf: () => 1, isPrimaryFar: () => false, troubleAt: () => undefined },
     partitions: { allows: () => true, refusalOf: () => null },
   } as never)
   const { code = { epoch: 0, holds: () => true } } = servers

@@ -41,7 +41,6 @@ export const GATEWAY: LocalView = {
   cpuPercent: 10,
   memoryPercent: 20,
   inFlight: 0,
-  inFlightMax: Infinity,
   excessRatio: 0,
   lagMs: 0,
 }
@@ -78,7 +77,7 @@ export function testRouter({
   const owner = {
     name: 'db',
     cluster: null,
-    local: local.role && {},
+    local: local.role && { engineKind: 'postgres' },
     isReplicated: true,
     hasOtherCopies: true,
     roundTripMs: copyAt(peers.find(({ role }) => role === 'primary')?.peerId).roundTripMs ?? 0,

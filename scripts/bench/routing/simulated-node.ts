@@ -17,8 +17,8 @@ import type { LoadSnapshot } from '../../../src/mesh/load/core/types.ts'
 import type { LoadDigest } from '../../../src/mesh/membership/core/types.ts'
 import { parseRoutingOptions } from '../../../src/queries/routing/core/options.ts'
 import { Hedging } from '../../../src/queries/routing/core/hedging.ts'
-import type { ElsewhereInput } from '../../../src/queries/routing/core/comparison.ts'
-import { excessRatio } from '../../../src/queries/routing/core/load-sharing.ts'
+
+import { excessRatio } from '../../../src/queries/routing/core/pressure.ts'
 import { RetryBudget } from '../../../src/queries/routing/core/retry-budget.ts'
 import { StrategySet } from '../../../src/queries/routing/core/strategies/registry.ts'
 import type { LocalView, PeerView, Site } from '../../../src/queries/routing/core/types.ts'
@@ -86,6 +86,7 @@ export class SimulatedNode {
   readonly #loadDriver: LoadDriver
   readonly #admission: AdmissionDriver
   readonly #databases: TestDatabases
+  readonly #readTimes: ReadTimes
   readonly #peers = new Map<string, SimulatedNode>()
   /** Queries dispatched to a peer whose answer has not ended (QueryConnections.inFlight). */
   readonly #inFlightTo = new Map<string, number>()
@@ -152,7 +153,8 @@ export class SimulatedNode {
       publish: (snapshot) => {
         surroundings.publish(this, snapshot)
       },
-      serviceTimesMs: () => this.#admission.services.expected(this.#admission.queueRatio),
+      serviceTimesMs: () =>
+        this.#admission.services.expected(time.nowMs(), this.#admission.queueRatio),
       onDigest: (digest) => {
         this.datagramLoad = digest
       },
@@ -175,11 +177,17 @@ export class SimulatedNode {
       localView: (_database: string, isForwarded = false) => this.#localView(isForwarded),
       peerViews: () => this.#peerViews(),
     }
+    this.#readTimes = new ReadTimes({
+      ...views,
+      monitor: this.monitor,
+      options: routing,
+      clock: time,
+    })
     this.service = new QueryService({
       ...common,
       ...views,
       balance: new ReadBalance({ ...views, coresFor: (name) => this.monitor.coresFor(name) }),
-      readTimes: new ReadTimes({ ...views, monitor: this.monitor, options: routing, clock: time }),
+      readTimes: this.#readTimes,
       self,
       engines: new Map(engine === null ? [] : [[DATABASE, engine]]),
       peerName: (id) => id,
@@ -202,14 +210,8 @@ export class SimulatedNode {
       },
       refusalOf: () => null,
       onDelivered: () => undefined,
-      onDispatch: (to, request) => {
-        this.experience.handleDispatch(to)
-        this.#admission.services.handleDispatch(request)
-      },
-      onOutcome: (to, attempt) => {
-        this.experience.handleOutcome(to, attempt)
-        this.#admission.services.handleOutcome(attempt)
-      },
+      onDispatch: (to) => this.experience.handleDispatch(to),
+      onOutcome: (to, attempt) => this.experience.handleOutcome(to, attempt),
       requestProbes: (candidates) => {
         this.experience.requestProbes(candidates)
       },
@@ -317,7 +319,6 @@ export class SimulatedNode {
       cpuPercent: monitor.cpuPercent,
       memoryPercent: monitor.memoryPercent,
       inFlight: running + waitingTotal,
-      inFlightMax: Infinity,
       excessRatio: Math.max(
         excessRatio(monitor, monitor.options),
         Math.min(1, waitingTotal / limit),
@@ -325,23 +326,14 @@ export class SimulatedNode {
       lagMs: null,
       expectedOverload:
         this.options.forecast === 'on' ? monitor.expectedOverload(monitor.options) : null,
-      ...(isForwarded
-        ? {}
-        : {
-            comparison: this.#admission.services.compare(DATABASE, this.#admission.queueRatio, () =>
-              this.#elsewhere(),
-            ),
-          }),
+      serviceMs: this.#admission.services.typicalMs(this.#time.nowMs(), DATABASE),
+      trouble: isForwarded ? undefined : this.#troubleAt(this.peerId),
     }
   }
 
-  #elsewhere(): ElsewhereInput[] {
-    const reported: ElsewhereInput[] = []
-    for (const { name, status, ready, serviceMs = null, latencyMs } of this.#peerViews()) {
-      if (status !== 'unhealthy' && ready && serviceMs !== null)
-        reported.push({ name, expectedMs: serviceMs + (latencyMs ?? 0) })
-    }
-    return reported
+  #troubleAt(peerId: string): PeerView['trouble'] {
+    const owner = this.#databases.databases.get(DATABASE)
+    return this.#readTimes.troubleAt(owner, peerId, this.#time.nowMs())
   }
 
   #peerViews(): PeerView[] {
@@ -356,9 +348,11 @@ export class SimulatedNode {
     role: 'replica',
     { site, options: { capacity, prices } }: SimulatedNode,
   ): PeerView {
-    const load = this.loads.get(peerId)
+    const [load, trouble] = [this.loads.get(peerId), this.#troubleAt(peerId)]
     return {
       peerId,
+      trouble,
+      isSlowed: trouble?.code === 'slow',
       name: peerId,
       role,
       site,

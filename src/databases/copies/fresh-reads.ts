@@ -57,6 +57,8 @@ export class FreshReads {
   /** Those of them that have given no position since the primary went down. */
   readonly #silent = new Set<string>()
   #hasCompared = false
+  /** Whether reads leave the local copy because it is slow or sick. Routing sets this. */
+  isLocalInDoubt = (): boolean => false
 
   constructor(deps: FreshReadsDeps) {
     this.#deps = deps
@@ -151,10 +153,28 @@ export class FreshReads {
     if (known !== null || this.#deps.copies.copyAt(peerId)?.hasPositions !== true) return known
     const position =
       (this.#sparesLocal(peerId, level) ? await this.#ifLevel(peerId) : null) ??
-      (await this.positions.required(peerId, level))
+      (await this.#required(peerId, level))
     return position !== null && level === 'latest' && this.#needsFloor(peerId)
       ? await this.#withFloor(peerId, position)
       : position
+  }
+
+  /**
+   * A read must not wait for the sick replica that it leaves. No replica has more than its primary
+   * has written, so the first answer of the two covers what the local one has shown.
+   */
+  #required(peerId: string, level: ReadLevel): Promise<string | null> {
+    const usual = this.positions.required(peerId, level)
+    const isSick = (): boolean =>
+      this.isLocalInDoubt() || this.silence.isSilent(this.#deps.self.peerId)
+    if (!this.#leavesLocalReplica(peerId, level) || !isSick()) return usual
+    const ofPrimary = Promise.all([this.#levelPeers.written(), this.positions.written()]).then(
+      ([written, own]) => (written === null || own === null ? null : laterPosition(own, written)),
+    )
+    return Promise.race([
+      usual.then((position) => position ?? ofPrimary),
+      ofPrimary.then((position) => position ?? usual),
+    ])
   }
 
   /** The time that a read for a replica waits for its questions while this host is starved. */
@@ -165,10 +185,15 @@ export class FreshReads {
 
   /** Whether a read would have to wait for a starved local replica's position. */
   #sparesLocal(peerId: string, level: ReadLevel): boolean {
-    const { self, local, isStarved, isPrimaryUp } = this.#deps
-    if (level !== 'node' || peerId === self.peerId || isStarved?.() !== true) return false
-    const isReplica = local()?.engineKind === 'postgres' && local()?.isSource === false
-    return isReplica && isPrimaryUp() && !this.positions.isPrimaryFar
+    if (this.#deps.isStarved?.() !== true) return false
+    return this.#leavesLocalReplica(peerId, level) && !this.positions.isPrimaryFar
+  }
+
+  /** Whether a read must see what the local PostgreSQL replica has shown, whose primary is up. */
+  #leavesLocalReplica(peerId: string, level: ReadLevel): boolean {
+    const { self, local, isPrimaryUp } = this.#deps
+    if (level !== 'node' || peerId === self.peerId) return false
+    return local()?.engineKind === 'postgres' && local()?.isSource === false && isPrimaryUp()
   }
 
   /** Returns what such a read requires, unless the peer is behind the primary. */

@@ -45,6 +45,11 @@ export class LevelPeers {
     return this.#deps.clock.nowMs() < this.#waited.untilMs ? this.#waited.ms : 0
   }
 
+  /** Asks how far the primary has written its log; null without an answer in time. */
+  written(): Promise<string | null> {
+    return this.#ofPrimary.ask()
+  }
+
   /** Returns the primary's present position if the peer has it already; otherwise null. */
   async positionAt(peerId: string): Promise<string | null> {
     const [{ clock }, peer] = [this.#deps, this.#of(peerId)]

@@ -7,7 +7,6 @@ import type { Signal } from './core/alert-book.ts'
 import { Ring } from '../../base/core/ring.ts'
 import type { NodeInspection, NodeListener } from '../inspection.ts'
 import { wallOf } from '../../base/time/clock.ts'
-import { isShortage } from '../../queries/routing/core/local-obstacle.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { RecordingState } from '../history/recording/disk-health.ts'
@@ -87,14 +86,14 @@ export class AlertSignals implements NodeListener {
     sentBy,
     database,
     decision,
-    reason,
+    isShortage,
     decisionUs,
   }: Parameters<NonNullable<NodeListener['handleQuery']>>[0]): void {
     // Count only queries that this node could place: those of its own clients, on a local copy.
     if (sentBy === null && this.#served.has(database))
       this.#queries.push({
         atMs: this.#inspection.clock.nowMs(),
-        isForwarded: decision === 'forward' && isShortage(reason),
+        isForwarded: decision === 'forward' && isShortage === true,
         isDrill: this.#inspection.load().drill,
         decisionUs,
       })

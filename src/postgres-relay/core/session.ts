@@ -177,7 +177,8 @@ function sendOrFail({ backend, delivery }: Session, attempt: Attempt): State {
   return attempt.request.terms.signal === undefined ? 'sending' : 'signalling'
 }
 
-export type Setback = 'refusal' | 'long-read' | 'failed-reset' | 'silence' | 'loss'
+/** `trouble`: the server keeps a read waiting, or has failed it by a fault of its own. */
+export type Setback = 'refusal' | 'long-read' | 'trouble' | 'failed-reset' | 'silence' | 'loss'
 
 export type Remedy =
   /** The session stays, and the client gets whatever the server answers. */
@@ -189,6 +190,8 @@ export type Remedy =
   | 'move'
   /** The request has not run, and goes to another connection. */
   | 'resend'
+  /** The read has no lasting effect. Its server stops it, and another copy gets it. */
+  | 'leave'
   /**
    * An open block is lost: its running or next statement fails with 40001. Outside of one, a
    * request that cannot have written is sent again. Any other fails: with 08007 if it may have
@@ -215,8 +218,10 @@ export interface Standing {
   readonly isOnWorker: boolean
   /** The replica may cancel a long read, and the session has not chosen it. */
   readonly limitsReads: boolean
-  /** The server is a standby that has none of the session's state, and retries are left. */
+  /** The server has none of the session's state, and retries are left. */
   readonly isDispensable: boolean
+  /** The server is a standby, or has failed the request, so that nothing of it can be committed. */
+  readonly isHarmless: boolean
   /** State that pins the session has gone, or the server has ended the session on purpose. */
   readonly isFatal: boolean
   /** The replica has done so only because the block held up its recovery. */
@@ -225,6 +230,7 @@ export interface Standing {
 
 const always = (): boolean => true
 const canRepeat = (at: Standing): boolean => at.isKept && !at.isAnswered
+const canAbandon = (at: Standing): boolean => canRepeat(at) && at.isDispensable && at.isHarmless
 const canMove = (at: Standing): boolean => canRepeat(at) && at.canMove
 const canMoveBlock = (at: Standing): boolean => canMove(at) && at.isInBlock && at.hasPrimary
 
@@ -236,11 +242,16 @@ const REMEDIES: ReadonlyArray<readonly [Setback, (at: Standing) => boolean, Reme
   ['long-read', (at) => canMove(at) && at.limitsReads, 'move'],
   ['long-read', always, 'stay'],
 
+  ['trouble', (at) => !canAbandon(at), 'stay'],
+  ['trouble', (at) => canMoveBlock(at) && at.movesUnnoticed, 'move'],
+  ['trouble', (at) => at.isInBlock || at.isFatal, 'stay'],
+  ['trouble', always, 'leave'],
+
   ['failed-reset', (at) => at.hasRequest && at.isKept, 'resend'],
   ['failed-reset', (at) => at.isFatal, 'end'],
   ['failed-reset', always, 'judge'],
 
-  ['silence', (at) => !at.isDispensable || !canRepeat(at), 'stay'],
+  ['silence', (at) => !canAbandon(at), 'stay'],
   ['silence', (at) => canMoveBlock(at) && at.movesUnnoticed, 'move'],
   ['silence', (at) => at.isInBlock || at.isFatal, 'stay'],
   ['silence', always, 'judge'],

@@ -2,6 +2,7 @@
  * Holds back the start of a replica's answer. If the replica refuses the statement, or is lost,
  * neither the client nor the relay has seen anything of it, and another server can answer.
  */
+import { faultOfSqlState } from '../../engines/copy-faults.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../postgres-protocol/wire/message-splitter.ts'
 import { BackendMessage } from '../../postgres-protocol/wire/message-types.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
@@ -19,6 +20,19 @@ export function isReplicaRefusal({ C, R }: ReportFields): boolean {
   if (R === 'RevalidateCachedQuery') return false
   // A setting may name a role or another object that has not reached the standby yet.
   return REFUSAL_CODES.has(C) || CONFLICT_CODES.has(C) || R === 'call_string_check_hook'
+}
+
+/** Returns the first error in the start of an answer, or else whether the answer has ended. */
+export function endOfAnswer(bytes: Buffer): ReportFields | boolean {
+  for (let at = 0; at + MESSAGE_HEAD_BYTES <= bytes.length;) {
+    const end = messageEnd(bytes, at)
+    if (end > bytes.length) break
+    // The relay reports a malformed message.
+    if (end < at + MESSAGE_HEAD_BYTES || bytes[at] === BackendMessage.ready) return true
+    if (bytes[at] === BackendMessage.error) return readReport(bytes, at)
+    at = end
+  }
+  return false
 }
 
 export class ReplicaAnswer {
@@ -41,7 +55,7 @@ export class ReplicaAnswer {
   }
 
   /**
-   * Returns the bytes to pass on, or the replica's refusal. The answer is whole after so many
+   * Returns the bytes to pass on, or the replica's refusal or fault. The answer is whole after so many
    * `batches`; 0 means that the client may wait for any message.
    */
   push(chunk: Buffer, batches: number): Buffer | ReportFields {
@@ -61,7 +75,7 @@ export class ReplicaAnswer {
       else if (this.#lastType === BackendMessage.portalSuspended) this.wasSuspended = true
       else if (this.#lastType === BackendMessage.error) {
         const report = readReport(bytes, at)
-        if (isReplicaRefusal(report)) return report
+        if (isReplicaRefusal(report) || faultOfSqlState(report['C']) !== null) return report
         if (isFatal(report)) {
           this.clear()
           return bytes.subarray(at, end)

@@ -17,7 +17,7 @@ export type Recovery = 'stayed' | 'left' | { readonly end: ReportFields | null }
 export function recover(exchange: Exchange, incident: Incident): Recovery {
   const { backend, translator, sent, delivery, runs } = exchange
   const [{ setback, report }, { request }, { link }] = [incident, sent, backend]
-  const isAlive = setback === 'refusal' || setback === 'long-read'
+  const isAlive = setback === 'refusal' || setback === 'long-read' || setback === 'trouble'
   const refused = setback === 'refusal' ? refusedBy(exchange, incident) : []
   if (setback === 'failed-reset') backend.release('broken')
   const next = isAlive ? (request?.runKinds ?? null) : null
@@ -49,6 +49,12 @@ export function recover(exchange: Exchange, incident: Incident): Recovery {
       if (isFatal(report as ReportFields)) backend.handleFailed(false)
       runs.handleLost(undefined)
       break
+    case 'leave':
+      delivery.handleSkipped(request as Request)
+      exchange.routes.handleBehind()
+      exchange.abandon()
+      runs.handleLost(undefined)
+      break
     case 'judge':
       recovery = lose(exchange, at)
       break
@@ -62,10 +68,17 @@ export function recover(exchange: Exchange, incident: Incident): Recovery {
   return recovery
 }
 
+/** Whether a lone read could leave the primary, once that has failed it with this error. */
+export function couldLeaveAfter(exchange: Exchange, report: ReportFields): boolean {
+  return (
+    remedyFor('trouble', standingOf(exchange, { setback: 'trouble', report }, null)) === 'leave'
+  )
+}
+
 /** `next` are the statements with which a block would go on. */
 function standingOf(
   exchange: Exchange,
-  { setback, loss = 'failed' }: Incident,
+  { setback, report, loss = 'failed' }: Incident,
   next: Kinds,
 ): Standing & { readonly end: ReportFields | null } {
   const { backend, translator, sent, routes } = exchange
@@ -90,15 +103,13 @@ function standingOf(
     isInBlock,
     isKept: !hasRequest || sent.request !== null,
     canMove: backend.mayLeaveReplica && !isWithinMessage && (!isInBlock || blockCanMove),
-    movesUnnoticed: movable !== null || (isSilence && movesUnnoticed(exchange)),
+    movesUnnoticed:
+      movable !== null || ((isSilence || setback === 'trouble') && movesUnnoticed(exchange)),
     hasPrimary: movable === 'may-write' || routes.blockObstacle() === null,
     isOnWorker: routes.isAtWorker,
     limitsReads: exchange.limitsRead,
-    isDispensable:
-      backend.isOnStandby &&
-      !isTied &&
-      !translator.mayHaveCodeState &&
-      exchange.delivery.mayLoseAnother,
+    isDispensable: !isTied && !translator.mayHaveCodeState && exchange.delivery.mayLoseAnother,
+    isHarmless: backend.isOnStandby || (setback === 'trouble' && report !== undefined),
     isFatal: end !== null || isWithinMessage,
     isConflict: pin === null && CONFLICT_CODES.has(end?.['C']),
   }

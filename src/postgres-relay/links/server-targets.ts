@@ -28,6 +28,7 @@ import type { OpenSession, OpenSessions } from '../../queries/placement/open-ses
 import type { Placement } from '../../queries/placement/placement.ts'
 import type { WriterWishes } from '../../queries/placement/writer-choice.ts'
 import type { StayReason } from '../../queries/routing/core/stay-reasons.ts'
+import type { Departure } from '../../queries/routing/core/record/read-record.ts'
 import type { ReadTimes } from '../../queries/routing/read-times.ts'
 import type { PeerRefusals } from '../../queries/routing/refusals.ts'
 import type { RouteReport } from '../../query-protocol/wire/types.ts'
@@ -36,6 +37,8 @@ import { ServerRefusal } from '../failures/report.ts'
 import { queryOn, resetIfUsed } from '../../engines/postgres/links/link-query.ts'
 
 export interface TakeRequest extends Pick<OpenSession, 'costMs' | 'statements' | 'random'> {
+  /** The copies that the read has left. */
+  readonly left?: readonly Departure[]
   readonly database: string
   /** `write` means that the transaction may write, and so needs the primary. */
   readonly access: Access
@@ -70,8 +73,8 @@ export interface Target {
 
 export interface ServerTargetsDeps {
   readonly databases: Pick<Databases, 'get'>
-  readonly placement: Pick<Placement, 'connect' | 'openSessions'>
-  readonly readTimes: Pick<ReadTimes, 'costMsOf' | 'isPrimaryFar' | 'slownessOf'>
+  readonly placement: Pick<Placement, 'connect' | 'openSessions' | 'rescues'>
+  readonly readTimes: Pick<ReadTimes, 'costMsOf' | 'isPrimaryFar' | 'troubleAt'>
   /** Classifies statements for databases without a local server. */
   readonly classifier: Pick<StatementClassifier, 'kindsOf'>
   readonly refusals: Pick<PeerRefusals, 'handleRefusal'>
@@ -129,6 +132,10 @@ export class ServerTargets {
     return this.#deps.placement.openSessions
   }
 
+  get rescues(): Placement['rescues'] {
+    return this.#deps.placement.rescues
+  }
+
   reviewOf(name: string): DatabaseReview {
     const owner = this.#deps.databases.get(name)
     let review = this.#reviews.get(owner)
@@ -151,6 +158,7 @@ export class ServerTargets {
     readonly link: ServerLink
     readonly route: RouteReport
     readonly stay: StayReason | null
+    readonly isShortage?: boolean
     readonly isDetour: boolean
     readonly permit: Permit | null
   }> {
@@ -185,12 +193,18 @@ export class ServerTargets {
         throw error
       }
     }
-    const connectHere = (): Promise<ServerLink> => connectAt(selfPeerId, signal)
+    const connectHere = (until: AbortSignal): Promise<ServerLink> => connectAt(selfPeerId, until)
     try {
       const route = asked.localRoute ?? null
       if (route !== null)
         try {
-          return { link: await connectHere(), route, stay: null, isDetour: false, permit: null }
+          return {
+            link: await connectHere(signal),
+            route,
+            stay: null,
+            isDetour: false,
+            permit: null,
+          }
         } catch (error) {
           // The placement finds another server, or waits for one.
           if (signal.aborted || !(error instanceof MeshError)) throw error
@@ -205,6 +219,7 @@ export class ServerTargets {
         costMs: asked.costMs,
         statements: asked.statements,
         random: asked.random,
+        left: asked.left,
         signal,
         timeoutMs,
         release: (late) => late.release('clean'),

@@ -9,6 +9,8 @@ import type { RouteHints } from '../../sql/hints.ts'
 export interface Placed {
   readonly peerId: string
   readonly report: RouteReport
+  /** See `Explanation.isShortage`. */
+  readonly isShortage: boolean
   readonly access: Access
   readonly hints: Partial<RouteHints>
   /**

@@ -23,6 +23,9 @@ import {
 } from '../../queries/placement/database-review.ts'
 import { refuseStrongReads, type Home } from '../../queries/placement/writer-choice.ts'
 import { firstOf } from '../../queries/routing/core/plan-route.ts'
+import { questionOf } from '../../queries/placement/open-sessions.ts'
+import type { Departure } from '../../queries/routing/core/record/read-record.ts'
+import type { RouteQuestion } from '../../queries/routing/router.ts'
 import type { StayReason } from '../../queries/routing/core/stay-reasons.ts'
 import type { RouteReport } from '../../query-protocol/wire/types.ts'
 import { isBoundToPlace, namesPlace, type RouteHints } from '../../sql/hints.ts'
@@ -102,6 +105,10 @@ export class Routes {
   isAtWorker = false
   /** Whether the client has got its greeting. Until then, a connection reads no data. */
   hasGreeted = false
+  /** Whether another copy might take a read of the current transaction. */
+  hasOtherCopies = false
+  /** The copies that the current request has left (../read-rescue.ts). */
+  readonly left: Departure[] = []
 
   constructor(deps: RoutesDeps) {
     const { inspection, database, current, notify } = deps
@@ -158,17 +165,19 @@ export class Routes {
       this.#review = this.#servers.reviewOf(this.#deps.database)
     this.#splitAtMs = this.#deps.inspection.clock.nowMs()
     this.#split = this.#review.splitFor(this.#asked.key, hints, hints !== last, this.#splitAtMs)
+    this.hasOtherCopies = this.#split.hasOtherCopies
     return this.isSplit
   }
 
   /** Whether they do for the current transaction. If not, its statements are not classified. */
   get isSplit(): boolean {
+    if (this.left.length > 0) return true
     return (this.#costMs === 0 ? this.#split?.isSplitIfCheap : this.#split?.isSplit) === true
   }
 
   /** Why reads run at the local primary while statements are not classified; otherwise null. */
   get unsplitReason(): StayReason | null {
-    const split = this.#split
+    const split = this.left.length > 0 ? null : this.#split
     if (split?.isSplit === false) return split.whyUnsplit
     return this.#costMs === 0 && split?.isSplitIfCheap === false ? 'cheap' : null
   }
@@ -176,6 +185,15 @@ export class Routes {
   /** Why reads that may move run at the present server; null if they have moved. */
   get stayReason(): StayReason | null {
     return this.#route?.verdict.stay ?? null
+  }
+
+  get isShortage(): boolean {
+    return this.#route?.isShortage === true
+  }
+
+  /** Returns the router's question for a read of the current transaction. */
+  question(): RouteQuestion {
+    return questionOf(this.#readerOn(false), 'read')
   }
 
   /** Whether the last route leads to one of several servers that take writes. */
@@ -393,6 +411,7 @@ export class Routes {
       reportedHints: ignoresLag || current.isStrict ? hints : undefined,
       costMs: this.#costMs,
       statements: this.#expected,
+      left: this.left,
       random: this.#chances.draw(this.#nowMs, isExplaining),
       isReadOnly: this.#deps.isReadOnly || undefined,
       localRoute: isStillLocal ? (this.#local?.report ?? null) : null,
@@ -405,7 +424,7 @@ export class Routes {
       },
     }
     const taken = await (asksOwn ? this.#takeGreeted(request) : this.#lender.take(request))
-    const { link, route: report, stay, isDetour } = taken
+    const { link, route: report, stay, isDetour, isShortage = false } = taken
     const { peerId } = report.executedBy
     this.isAtWorker = isCitus(owner.cluster) && !owner.isCoordinatorAt(peerId)
     const isLocal = report.decision !== 'forward' && access === 'write' && !this.isAtWorker
@@ -415,6 +434,7 @@ export class Routes {
     const route: Route = {
       peerId,
       report,
+      isShortage,
       access,
       hints,
       isForData,
@@ -488,7 +508,7 @@ export class Routes {
     this.#kept.setAside((this.#route as Route).peerId, link)
   }
 
-  /** Ends the route of the last connection, whose replica has not caught up. */
+  /** Ends the route of the last connection, whose server lags or has lost its read. */
   handleBehind(): void {
     this.forget()
     if (this.#route !== null) this.#route.verdict = { ...this.#route.verdict, outcome: 'move' }

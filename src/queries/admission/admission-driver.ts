@@ -16,7 +16,7 @@ import type {
 import { PRIORITIES, type Priority } from '../../base/core/priority.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
-import { ServiceWatch } from '../routing/service-times.ts'
+import { ServiceTimes } from '../../mesh/load/core/service-times.ts'
 import { guarded } from '../../base/background.ts'
 
 export interface WaitLimits {
@@ -70,7 +70,7 @@ export class Ticket {
 
 export class AdmissionDriver {
   /** Service times of the admitted queries. */
-  readonly services: ServiceWatch
+  readonly services = new ServiceTimes()
   readonly #admission: Admission
   readonly #clock: Clock
   readonly #timer: MachineTimer
@@ -82,10 +82,9 @@ export class AdmissionDriver {
   #sequence = 0
   #closedFor: MeshError | null = null
 
-  constructor(admission: Admission, clock: Clock, services = new ServiceWatch(clock)) {
+  constructor(admission: Admission, clock: Clock) {
     this.#admission = admission
     this.#clock = clock
-    this.services = services
     this.#timer = new MachineTimer(clock, admission, (nowMs) => {
       this.#perform(admission.handleTimeout(nowMs))
     })

@@ -11,7 +11,6 @@ import { type BatchObserver, PassedBatches } from '../../query-protocol/passed-b
 import type { QueryWatch } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import type { AdmissionDriver, Ticket } from './admission-driver.ts'
-import type { ServiceRun } from '../routing/service-times.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
 import { guarded } from '../../base/background.ts'
 import { loggedError } from '../../query-protocol/logged-error.ts'
@@ -98,7 +97,8 @@ class EngineRun implements BatchObserver {
   readonly #request: AdmittedRequest
   readonly #span: TraceSpan | null
   #ticket: Ticket | null = null
-  #service: ServiceRun | null = null
+  /** Whether the time until its first rows has yet to be reported. */
+  #isTimed = false
   #isEnded = false
   /** Start of the engine's current work; null while it waits for the reader. */
   #sinceMs: number | null = null
@@ -150,8 +150,7 @@ class EngineRun implements BatchObserver {
     if (ticket === null) return false
     const { access, transaction } = this.#request
     // Writes and transactions may wait for locks, which would happen on every node.
-    if (access === 'read' && transaction === undefined)
-      this.#service = this.#deps.admission.services.start(this.#engine.database)
+    this.#isTimed = access === 'read' && transaction === undefined
     this.#sinceMs = this.#deps.clock.nowMs()
     return true
   }
@@ -159,20 +158,25 @@ class EngineRun implements BatchObserver {
   /** From now on an abort frees the slot, even if the reader keeps the batches. */
   handleAnswer(): void {
     this.#rest()
-    this.#service?.answered()
     const { signal } = this.#request
     if (signal.aborted) this.#end('cancelled')
     else signal.addEventListener('abort', this.#onAbort, { once: true })
   }
 
   handleAsked(): void {
-    this.#service?.asked()
     this.#sinceMs ??= this.#deps.clock.nowMs()
   }
 
   handleBatch(): void {
     this.#rest()
-    this.#service?.end('completed', this.#serviceMs)
+    this.#reportTime()
+  }
+
+  #reportTime(): void {
+    if (!this.#isTimed) return
+    this.#isTimed = false
+    const { admission, clock } = this.#deps
+    admission.services.handleRead(clock.nowMs(), this.#engine.database, this.#serviceMs)
   }
 
   handleCompleted(): void {
@@ -206,7 +210,7 @@ class EngineRun implements BatchObserver {
     signal.removeEventListener('abort', this.#onAbort)
     this.#rest()
     const ended = signal.aborted ? 'cancelled' : outcome
-    this.#service?.end(ended, this.#serviceMs)
+    if (ended === 'completed') this.#reportTime()
     this.#ticket?.finish(ended, this.#serviceMs, queryKind(database, sql))
     this.#deps.uses?.handleEnd(database, 'queries')
   }

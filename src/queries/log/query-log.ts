@@ -178,6 +178,7 @@ class WatchedQuery implements QueryWatch {
   #decisionUs: number | null = null
   #reason = ''
   #strategy = ''
+  #isShortage = false
   #firstAnswerMs: number | null = null
   #askedLast: string | null = null
   #route: RouteReport | null = null
@@ -227,12 +228,13 @@ class WatchedQuery implements QueryWatch {
   handleDecision(
     kind: 'local' | 'forward' | 'local-overloaded' | 'refuse',
     decisionUs: number,
-    { reason, strategy }: { readonly reason: string; readonly strategy: string },
+    { reason, strategy, isShortage }: Parameters<QueryWatch['handleDecision']>[2],
   ): void {
     this.#decision = kind === 'refuse' ? 'refused' : kind
     this.#decisionUs = decisionUs
     this.#reason = reason
     this.#strategy = strategy
+    this.#isShortage = isShortage === true
     this.span
       ?.child('route', {
         kind: 'internal',
@@ -330,6 +332,7 @@ class WatchedQuery implements QueryWatch {
       executedBy: route?.executedBy ?? (isHere ? self : left),
       latencyMs: route?.latencyMs ?? null,
       reason: route?.reason ?? this.#reason,
+      ...(this.#isShortage && { isShortage: true }),
       strategy: route?.strategy ?? this.#strategy,
       failedAttempts: recordedAttempts(route?.failedAttempts ?? [], this.request),
       decisionUs: this.#decisionUs,

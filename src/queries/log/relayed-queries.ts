@@ -44,6 +44,8 @@ export interface RelayedSession {
   readonly route: RouteReport | null
   /** Why the current transaction's reads have not moved; null if they have. */
   readonly stayReason?: StayReason | null
+  /** See `Explanation.isShortage`, for that route. */
+  readonly isShortage?: boolean | undefined
   /** Current `application_name` of the client. */
   readonly application: string
 }
@@ -233,6 +235,7 @@ export class FollowedSession {
       rights: caller,
       application: this.#session.application,
       stayReason,
+      isShortage: route?.decision === 'forward' && this.#session.isShortage,
     }
     this.#deps.handleEnd(new RelayedQuery(facts, run))
   }
@@ -248,14 +251,16 @@ export class RelayedQuery {
   readonly #rights: ClientRights | null
   readonly #application: string
   readonly #stay: StayReason | null
+  readonly #isShortage: boolean
   id = 0
   isSlow = false
 
   constructor(
-    { database, rights, route, application, stayReason = null }: RelayedSession,
+    { database, rights, route, application, stayReason = null, isShortage }: RelayedSession,
     run: StatementRun,
   ) {
     this.#stay = stayReason
+    this.#isShortage = isShortage === true
     this.run = run
     this.database = database
     this.route = route
@@ -287,6 +292,7 @@ export class RelayedQuery {
       executedBy: route?.executedBy ?? null,
       latencyMs: route?.latencyMs ?? null,
       reason: isKept ? stayText(this.#stay) : (route?.reason ?? ''),
+      ...(this.#isShortage && { isShortage: true }),
       strategy: route?.strategy ?? '',
       failedAttempts: route?.failedAttempts ?? [],
       // The decision was made for the session, not for the statement.

@@ -8,7 +8,7 @@ import { RecentMap } from '../../base/core/recent-map.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'
 import type { RouteHints } from '../../sql/hints.ts'
-import { SHORT_READ_MS } from '../routing/core/estimate/paces.ts'
+import { SHORT_READ_MS } from '../routing/core/record/statement-times.ts'
 import type { Review } from '../routing/core/held-copy.ts'
 import type { StayReason } from '../routing/core/stay-reasons.ts'
 import type { ReadTimes } from '../routing/read-times.ts'
@@ -37,6 +37,8 @@ export interface Split extends Answer {
   readonly whyUnsplit: StayReason | null
   /** Whether a queue at the local server would split them. */
   readonly followsQueue: boolean
+  /** Whether a read could leave its copy for another. Several writers share no reads. */
+  readonly hasOtherCopies: boolean
 }
 
 /** Whether a session leaves its copy. It holds for transactions of about the same size. */
@@ -77,7 +79,7 @@ export class Chances {
 
 export interface ReviewDeps extends Pick<OpenSessions, 'splitOf'> {
   readonly openSessions: Pick<OpenSessions, 'hasQueue' | 'isBusy' | 'leavesQueue' | 'review'>
-  readonly readTimes: Pick<ReadTimes, 'slownessOf'>
+  readonly readTimes: Pick<ReadTimes, 'troubleAt'>
 }
 
 export class DatabaseReview {
@@ -113,6 +115,7 @@ export class DatabaseReview {
       isSplitIfCheap: isSplit && this.#deps.splitOf(owner.name, hints, 0).isSplit,
       whyUnsplit: stay,
       followsQueue: !isSplit && owner.hasOtherCopies && hints.localOnly !== true,
+      hasOtherCopies: owner.hasOtherCopies && owner.cluster === null,
       epoch: owner.epoch,
       untilMs: nowMs + (isSplit ? SPLIT_MS : ROUND_MS),
     }
@@ -152,11 +155,11 @@ export class DatabaseReview {
     if (last.outcome !== 'stay') return last
     if (followsQueue && this.#sessions.leavesQueue(reader, peerId))
       return { ...last, outcome: 'move' }
-    const isSlow = this.#readTimes.slownessOf(owner, peerId, nowMs) !== null
-    if (!isSlow && this.#holds(last, reader, nowMs)) return last
+    const isAvoided = this.#readTimes.troubleAt(owner, peerId, nowMs) !== undefined
+    if (!isAvoided && this.#holds(last, reader, nowMs)) return last
     const { hints, costMs, statements, chances } = reader
     const leavesFor = chances.areSpent(nowMs) ? 'any' : 'better'
-    const isCommon = !isSlow && leavesFor === 'better' && !this.#sessions.isBusy(peerId)
+    const isCommon = !isAvoided && leavesFor === 'better' && !this.#sessions.isBusy(peerId)
     const key = `${peerId} ${classOf(costMs)} ${classOf(statements)} ${JSON.stringify(hints)}`
     const known = isCommon ? this.#stays.get(key) : undefined
     if (known !== undefined && this.#holds(known, reader, nowMs)) return known

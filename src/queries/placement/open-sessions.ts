@@ -96,7 +96,7 @@ export class OpenSessions {
   }
 }
 
-function questionOf(session: OpenSession, access: Access): RouteQuestion {
+export function questionOf(session: OpenSession, access: Access): RouteQuestion {
   const { database, hints, costMs, statements, random } = session
   const request = connectionFor({ database, hints, access })
   return { request, hints: { ...NO_HINTS, ...hints }, tables: [], costMs, statements, random }

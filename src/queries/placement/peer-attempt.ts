@@ -10,12 +10,9 @@ import { toRequest } from '../../client/request.ts'
 
 export interface AttemptEnd {
   readonly database: string
-  readonly access: QueryRequest['access']
   readonly outcome: QueryOutcome
   /** Time from the dispatch to the first batch, or to the failure. */
   readonly firstRowMs: number
-  /** False if the answer is an error. */
-  readonly hasResult: boolean
 }
 
 /** A peer, and the route to it. */
@@ -33,7 +30,7 @@ export interface PeerAttemptDeps {
     request: QueryRequest,
     options: { readonly signal: AbortSignal },
   ) => Promise<QueryResponse>
-  readonly onDispatch: (peerId: string, request: Pick<QueryRequest, 'database' | 'access'>) => void
+  readonly onDispatch: (peerId: string) => void
   /** Called once for each dispatch. */
   readonly onOutcome: (peerId: string, attempt: AttemptEnd) => void
   /**
@@ -106,13 +103,13 @@ export async function askPeer(
 ): Promise<QueryResponse> {
   const { clock, onDispatch, onOutcome, onDelivered } = deps
   const { peerId } = target
-  const { database, access } = request
+  const { database } = request
   const abort = (): void => controller.abort(signal.reason)
   if (signal.aborted) abort()
   signal.addEventListener('abort', abort, { once: true })
   const startedMs = clock.nowMs()
   const elapsedMs = (): number => clock.nowMs() - startedMs
-  onDispatch(peerId, request)
+  onDispatch(peerId)
   try {
     const response = await sendTo(deps, target, request, controller.signal)
     let bytes = 0
@@ -128,8 +125,7 @@ export async function askPeer(
     })
     await batches.prefetch()
     roundTripMs = elapsedMs()
-    const outcome = 'answered'
-    onOutcome(peerId, { database, access, outcome, firstRowMs: roundTripMs, hasResult: true })
+    onOutcome(peerId, { database, outcome: 'answered', firstRowMs: roundTripMs })
     return { ...response, batches }
   } catch (error) {
     signal.removeEventListener('abort', abort)
@@ -142,7 +138,7 @@ export async function askPeer(
         ? controller.signal.reason
         : error
     const outcome = signal.aborted ? 'cancelled' : outcomeOf(reason)
-    onOutcome(peerId, { database, access, outcome, firstRowMs: elapsedMs(), hasResult: false })
+    onOutcome(peerId, { database, outcome, firstRowMs: elapsedMs() })
     throw reason
   }
 }

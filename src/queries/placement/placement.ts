@@ -17,9 +17,11 @@ import { atPrimary, checkPrimary, inOrder, withPermit, type Reader } from './con
 import { Dispatch } from './dispatch.ts'
 import { sendRecorded } from './forwarded-writes.ts'
 import { limitsReads, LongVisits } from './long-visits.ts'
-import { connectionFor, OpenSessions } from './open-sessions.ts'
+import { connectionFor, OpenSessions, questionOf } from './open-sessions.ts'
 import { behindError, isAfterWrite, OwnWrites } from './own-writes.ts'
 import { askPeer } from './peer-attempt.ts'
+import { onlyTry, runRescued, withDepartures, withFirstBatch, type Try } from './rescued-run.ts'
+import { Rescues } from './rescues.ts'
 import { isStatement, type Routable } from './routable.ts'
 import { withTarget } from './sessions.ts'
 import { abortIfSilent, dropIfSilent, mayLeaveReplica } from './silent-visits.ts'
@@ -54,6 +56,8 @@ export class Placement {
   readonly router: Router
   readonly dispatch: Dispatch
   readonly openSessions: OpenSessions
+  /** Null without a record of reads. */
+  readonly rescues: Rescues | null
 
   constructor(deps: PlacementDeps) {
     this.#deps = deps
@@ -62,6 +66,8 @@ export class Placement {
     this.router = new Router(deps)
     this.dispatch = new Dispatch(deps, this.router)
     this.openSessions = new OpenSessions(deps, this.router)
+    const { readTimes } = deps
+    this.rescues = readTimes ? new Rescues({ ...deps, readTimes }, this.router) : null
   }
 
   get counters(): Readonly<Dispatch['counters'] & OwnWrites['counters']> {
@@ -73,24 +79,39 @@ export class Placement {
    * @throws MeshError the refusal, and whatever the node that runs the request answers
    */
   place(placed: PlacedRequest): Promise<QueryResponse> {
-    const { request } = placed
-    const mayBeOwnRead =
-      request.access !== 'write' &&
-      request.visited.length === 0 &&
-      isStatement(request) &&
-      this.#deps.databases.get(request.database).local?.isPrivate !== true
-    return mayBeOwnRead ? this.#placeRead(placed) : this.#place(placed, { sentMs: 0 })
+    const { request, signal, hints, tables } = placed
+    const owner = this.#deps.databases.get(request.database)
+    const isEntry = request.visited.length === 0
+    const mayRead = request.access !== 'write' && isStatement(request) && !owner.local?.isPrivate
+    const run = (attempt: Try): Promise<QueryResponse> =>
+      mayRead && isEntry
+        ? this.#placeRead(placed, attempt)
+        : this.#place(placed, { sentMs: 0 }, attempt)
+    // A peer that has sent a read here takes it elsewhere if the local engine stalls.
+    const mayLeave = isEntry
+      ? owner.hasOtherCopies && owner.cluster === null
+      : !request.lastResort && owner.local?.engine.stall !== undefined
+    if (this.rescues === null || !mayRead || request.access !== 'read' || !mayLeave)
+      return run(onlyTry(signal))
+    return runRescued(this.rescues, this.#deps.clock, {
+      ...{ owner, signal, texts: () => [request.sql] },
+      question: () =>
+        isEntry ? { request, hints: this.#withSession(request, hints, tables), tables } : null,
+      run: isEntry ? run : async (attempt) => await withFirstBatch(await run(attempt), attempt),
+      drop: ({ batches }) => batches[Symbol.asyncIterator]().return?.(),
+    })
   }
 
   /** Places a read of this node's client by the balance of reads, and learns from its answer. */
-  async #placeRead(placed: PlacedRequest): Promise<QueryResponse> {
+  async #placeRead(placed: PlacedRequest, attempt: Try): Promise<QueryResponse> {
     const { balance, readTimes, readShares, databases, clock } = this.#deps
     const { database, access, sql, isOfNode } = placed.request
     const costMs = readTimes?.costMsOf(database, () => [sql])
     const startedMs = clock.nowMs()
     const read = { costMs, claim: new Claim(), sentMs: startedMs, isLong: false }
     try {
-      const response = await this.#place(placed, read)
+      const answer = await this.#place(placed, read, attempt)
+      const response = attempt.mayLeave ? await withFirstBatch(answer, attempt) : answer
       if (response.route === null) return response
       const { peerId } = response.route.executedBy
       const durationMs = clock.nowMs() - read.sentMs
@@ -103,17 +124,22 @@ export class Placement {
         if (isOfNode !== true) readShares?.count(database, peerId, stay)
         placed.watch?.handleStay?.(stay)
       }
+      const told = withDepartures(response, attempt.left, this.#deps.peerName)
       return read.isLong
-        ? this.#long.atPrimary(databases.get(database), placed.request, read.sentMs, response)
-        : response
+        ? this.#long.atPrimary(databases.get(database), placed.request, read.sentMs, told)
+        : told
     } finally {
       read.claim.end(clock.nowMs() - startedMs)
     }
   }
 
-  #place(placed: PlacedRequest, read: PlacedRead): Promise<QueryResponse> {
+  #place(
+    placed: PlacedRequest,
+    read: PlacedRead,
+    { signal, left, at }: Try,
+  ): Promise<QueryResponse> {
     const { databases, clock } = this.#deps
-    const { request, signal, deadlineMs, tables, runHere, ask } = placed
+    const { request, deadlineMs, tables, runHere, ask } = placed
     const hints = this.#withSession(request, placed.hints, tables)
     const errand: Errand<QueryRequest, QueryResponse> = {
       signal,
@@ -125,15 +151,17 @@ export class Placement {
       isHot: placed.isHot,
       costMs: read.costMs,
       claim: read.claim,
+      left,
       here: (asked, visit, route) =>
         this.#consistently(visit, asked, signal, (covered) => {
           read.sentMs = clock.nowMs()
-          const run = (): Promise<QueryResponse> => {
-            if (!isAfterWrite(covered.after)) return runHere(covered, route)
+          const start = (): Promise<QueryResponse> => {
+            if (!isAfterWrite(covered.after)) return runHere(covered, route, signal)
             return visit.database
               .untilLocalHas(covered.after, signal, isStatement(covered) ? covered : undefined)
-              .then((position) => runHere(covered, route, position))
+              .then((position) => runHere(covered, route, signal, position))
           }
+          const run = (): Promise<QueryResponse> => at(visit.peerId, start)
           if (!mayLeaveReplica(covered, visit)) return run()
           // A begin that is under way stays, since two copies must not begin one transaction.
           return isStatement(covered)
@@ -150,7 +178,7 @@ export class Placement {
             const send: Run = (sent) => askPeer(this.#deps, target, sent, signals)
             const run = (): Promise<QueryResponse> =>
               ask?.(target, covered, signals) ??
-              sendRecorded(visit.database, target.peerId, covered, send)
+              at(target.peerId, () => sendRecorded(visit.database, target.peerId, covered, send))
             return mayLeaveReplica(covered, visit)
               ? abortIfSilent(visit, signals.controller, run)
               : run()
@@ -178,8 +206,23 @@ export class Placement {
    * them to the owner of the database.
    * @throws MeshError as the begin of a transaction
    */
-  async connect<Connection>(asked: ConnectRequest<Connection>): Promise<Connected<Connection>> {
-    const { signal, access, connectHere, connectAt } = asked
+  connect<Connection>(asked: ConnectRequest<Connection>): Promise<Connected<Connection>> {
+    const { signal, left, access } = asked
+    const owner = this.#deps.databases.get(asked.database)
+    const mayLeave = access === 'read' && owner.hasOtherCopies && owner.cluster === null
+    if (this.rescues === null || !mayLeave) return this.#connect(asked, onlyTry(signal, left))
+    return runRescued(this.rescues, this.#deps.clock, {
+      ...{ owner, signal, left, texts: () => [], question: () => questionOf(asked, access) },
+      run: (attempt) => this.#connect(asked, attempt).finally(attempt.release),
+      drop: ({ connection }) => asked.release?.(connection),
+    })
+  }
+
+  async #connect<Connection>(
+    asked: ConnectRequest<Connection>,
+    { signal, left, at }: Try,
+  ): Promise<Connected<Connection>> {
+    const { access, connectHere, connectAt } = asked
     const request = connectionFor(asked)
     const { clock } = this.#deps
     const [claim, startedMs] = [new Claim('connecting'), clock.nowMs()]
@@ -208,6 +251,7 @@ export class Placement {
       remote: null,
       writers: asked.writers ?? ANY_WRITER,
       claim,
+      left,
       deadlineMs: startedMs + asked.timeoutMs,
       here: (sent, visit, route) =>
         onceFresh(sent, visit, async ({ after }, permit) => {
@@ -218,7 +262,7 @@ export class Placement {
               const isLost = error instanceof MeshError && error.code === 'ERR_WRITE_LOST'
               throw isLost ? behindError(database.name, peerId, consistency) : error
             })
-          return { connection: await connectHere(), route, permit }
+          return { connection: await at(peerId, () => connectHere(signal)), route, permit }
         }),
       there: (sent, visit, { peerId }, { controller }) =>
         onceFresh(sent, visit, async ({ after = '' }, permit) => {
@@ -227,7 +271,9 @@ export class Placement {
           // The peer may have been given up meanwhile. That reason lets the next one try.
           controller.signal.throwIfAborted()
           try {
-            const connection = await connectAt(peerId, anySignal([signal, controller.signal]))
+            const connection = await at(peerId, () =>
+              connectAt(peerId, anySignal([signal, controller.signal])),
+            )
             return { connection, route: null, permit }
           } catch (error) {
             if (!signal.aborted) controller.signal.throwIfAborted()
@@ -245,7 +291,13 @@ export class Placement {
           const answer = await this.dispatch.run(errand, covered, lacking)
           const route = answer.route as RouteReport
           const stay = claim.stayAt(route.executedBy.peerId)
-          return { ...answer, route, stay, isDetour: lacking.size > 0 }
+          return {
+            ...answer,
+            route,
+            stay,
+            isShortage: claim.isShortage,
+            isDetour: lacking.size > 0,
+          }
         },
       })
     } finally {

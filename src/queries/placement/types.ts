@@ -58,6 +58,7 @@ export interface PlacedRequest extends Pick<
   readonly runHere: (
     request: QueryRequest,
     route: RouteReport,
+    signal: AbortSignal,
     position?: string,
   ) => Promise<QueryResponse>
 }
@@ -65,7 +66,7 @@ export interface PlacedRequest extends Pick<
 /** The session of a client that speaks the database's own protocol, and needs a connection. */
 export interface ConnectRequest<Connection> extends Pick<
   Terms,
-  'reportedHints' | 'costMs' | 'statements' | 'random' | 'writers' | 'signal'
+  'reportedHints' | 'costMs' | 'statements' | 'random' | 'writers' | 'signal' | 'left'
 > {
   readonly database: string
   /** `write`: the next transaction may write. */
@@ -76,7 +77,7 @@ export interface ConnectRequest<Connection> extends Pick<
   readonly timeoutMs: number
   /** Takes back a connection that has come after the session went elsewhere. */
   readonly release?: (connection: Connection) => void
-  readonly connectHere: () => Promise<Connection>
+  readonly connectHere: (signal: AbortSignal) => Promise<Connection>
   readonly connectAt: (peerId: string, signal: AbortSignal) => Promise<Connection>
 }
 
@@ -85,6 +86,8 @@ export interface Connected<Connection> {
   readonly route: RouteReport
   /** See `Plan.stay`. */
   readonly stay: StayReason | null
+  /** See `Explanation.isShortage`. */
+  readonly isShortage: boolean
   /** Whether a better copy was passed over because it was behind. */
   readonly isDetour: boolean
   /** The permit for a read at that copy. Null for a write. */

@@ -4,6 +4,7 @@
  */
 import type { Clock } from '../../base/time/clock.ts'
 import type { RemoteCopy } from '../../databases/copies/remote-copies.ts'
+import type { Trouble } from '../../databases/copies/core/trouble.ts'
 import type { Database } from '../../databases/database.ts'
 import type { Databases } from '../../databases/databases.ts'
 import type { ListedServer } from '../../databases/listed/listed-server.ts'
@@ -13,9 +14,8 @@ import type { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'
 import { serviceMsOf, type PeerLoads } from '../../mesh/load/core/peer-loads.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { AdmissionDriver } from '../admission/admission-driver.ts'
-import type { ElsewhereInput } from './core/comparison.ts'
-import { excessRatio } from './core/load-sharing.ts'
-import type { Comparison, LocalView, PeerFeedback, PeerView } from './core/types.ts'
+import { excessRatio } from './core/pressure.ts'
+import type { LocalView, PeerFeedback, PeerView } from './core/types.ts'
 import type { ReadTimes } from './read-times.ts'
 import type { PeerRefusals } from './refusals.ts'
 
@@ -35,7 +35,7 @@ export interface PeerDirectoryDeps {
   /** Null when queries go directly. */
   readonly routeTo: (peerId: string) => TwoHopRoute | null
   readonly refusals: Pick<PeerRefusals, 'of'>
-  readonly slownessOf?: ReadTimes['slownessOf']
+  readonly troubleAt?: ReadTimes['troubleAt']
   readonly clock: Clock
 }
 
@@ -55,6 +55,12 @@ const UNKNOWN_HOST = {
   loadAgeMs: 0,
 } as const satisfies Partial<PeerView>
 
+/** Returns why a copy takes no read at all, as its engine or the watch for silence has found. */
+export function stallAt(owner: Database, peerId: string): Trouble | undefined {
+  const code = owner.reads.silence.isSilent(peerId) ? 'frozen' : owner.engineAt(peerId)?.stall?.()
+  return code ? { code } : undefined
+}
+
 export class PeerDirectory {
   /** True with the option `forecast=on`. */
   usesForecasts = false
@@ -66,7 +72,8 @@ export class PeerDirectory {
 
   /** `isForwarded`: a peer sent the query, which may then queue before it is refused. */
   localView(database: string, isForwarded = false): LocalView {
-    const { membership, monitor, databases, admission } = this.#deps
+    const { membership, monitor, databases, admission, clock } = this.#deps
+    const nowMs = clock.nowMs()
     const { running, waitingTotal, limit } = admission
     const { selfState, self } = membership.members
     const { peerId, datacenter, rack, labels, prices } = self.record
@@ -103,8 +110,6 @@ export class PeerDirectory {
       cpuPercent: monitor.cpuPercent,
       memoryPercent: monitor.memoryPercent,
       inFlight: running + waitingTotal,
-      // Leave refusals to admission, where a more urgent query may displace another.
-      inFlightMax: Infinity,
       excessRatio: Math.max(
         excessRatio(
           { cpuPercent: monitor.presentCpuPercent, memoryPercent: monitor.memoryPercent },
@@ -119,37 +124,20 @@ export class PeerDirectory {
         this.usesForecasts && local?.isPrivate !== true
           ? monitor.expectedOverload(load.thresholds)
           : null,
-      // The node that forwarded the query has compared already.
-      comparison:
-        isForwarded || local === null
-          ? null
-          : (this.#slowHere(owner, peerId) ??
-            admission.services.compare(database, admission.queueRatio, () =>
-              this.#elsewhere(database),
-            )),
+      serviceMs: admission.services.typicalMs(nowMs, database),
+      // The node that has forwarded a query keeps a record of its own.
+      trouble: isForwarded ? stallAt(owner, peerId) : this.#troubleAt(owner, peerId, nowMs),
     }
   }
 
-  #slowHere(database: Database, peerId: string): Comparison | null {
-    const slowness = this.#deps.slownessOf?.(database, peerId) ?? null
-    if (slowness === null) return null
-    const { hereMs, elsewhereMs, elsewhere } = slowness
-    const elsewhereName = elsewhere === null ? null : this.#deps.membership.nameOf(elsewhere)
-    return { hereMs, elsewhereMs, elsewhereName, forwardedRatio: 1 }
-  }
-
-  /** How long a query takes at each healthy copy that reports it, round trip included. */
-  #elsewhere(database: string): ElsewhereInput[] {
-    return this.peerViews(database).flatMap(({ name, status, ready, serviceMs, latencyMs }) =>
-      status === 'unhealthy' || !ready || typeof serviceMs !== 'number'
-        ? []
-        : [{ name, expectedMs: serviceMs + (latencyMs ?? 0) }],
-    )
+  #troubleAt(owner: Database, peerId: string, nowMs: number): Trouble | undefined {
+    if (!owner.hasOtherCopies) return undefined
+    return stallAt(owner, peerId) ?? this.#deps.troubleAt?.(owner, peerId, nowMs)
   }
 
   /** A listed server replaces the peers beside it, unless the request `needsNode`. */
   peerViews(database: string, needsNode = false): PeerView[] {
-    const { databases, slownessOf, clock } = this.#deps
+    const { databases, clock } = this.#deps
     const owner = databases.get(database)
     const copies = owner.candidates()
     const nowMs = clock.nowMs()
@@ -158,9 +146,10 @@ export class PeerDirectory {
     for (const copy of copies)
       if (!listed.some((server) => server.isSameAs(copy)))
         views.push(this.#peerView(copy, database, nowMs))
-    return views.map((view) =>
-      slownessOf?.(owner, view.peerId, nowMs) ? { ...view, isSlowed: true } : view,
-    )
+    return views.map((view) => {
+      const trouble = this.#troubleAt(owner, view.peerId, nowMs)
+      return trouble ? { ...view, trouble, isSlowed: trouble.code === 'slow' } : view
+    })
   }
 
   /** The server itself says whether it is up. The peer beside it adds its host's load and place. */

@@ -14,13 +14,13 @@ import { Compression } from '../../query-protocol/compression.ts'
 import { AdmissionDriver } from '../admission/admission-driver.ts'
 import { Admission } from '../admission/core/admission.ts'
 import type { QueriesOptions } from '../options.ts'
+import { AvoidedCopies } from './avoided-copies.ts'
 import { PeerDirectory } from './directory.ts'
 import { PeerExperience } from './experience.ts'
 import { overloadConsequence } from './overload-consequence.ts'
 import { ReadShares } from './read-shares.ts'
 import { ReadTimes } from './read-times.ts'
 import { PeerRefusals } from './refusals.ts'
-import { ServiceWatch } from './service-times.ts'
 import type { RoutingEventView } from './views.ts'
 
 export interface RoutingDeps extends Pick<PlaneDeps, 'clock' | 'random' | 'log'> {
@@ -36,6 +36,7 @@ export interface RoutingDeps extends Pick<PlaneDeps, 'clock' | 'random' | 'log'>
 export interface RoutingPlane extends Stoppable {
   readonly directory: PeerDirectory
   readonly readTimes: ReadTimes
+  readonly avoided: AvoidedCopies
   readonly readShares: ReadShares
   readonly admission: AdmissionDriver
   readonly experience: PeerExperience
@@ -48,10 +49,9 @@ export interface RoutingPlane extends Stoppable {
 export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
   const { options, membership, load, latency, memberViews, databases, clock, log } = deps
   return await openPlane(log, (closers) => {
-    const services = new ServiceWatch(clock, options.routing.decision, log)
-    const admission = new AdmissionDriver(new Admission(options.routing.gate), clock, services)
+    const admission = new AdmissionDriver(new Admission(options.routing.gate), clock)
     load.reportFrom({
-      serviceTimesMs: () => services.expected(admission.queueRatio),
+      serviceTimesMs: () => admission.services.expected(clock.nowMs(), admission.queueRatio),
       overloadConsequence: (database) => overloadConsequence(memberViews.list(), database),
     })
     const { mesh } = membership
@@ -80,7 +80,7 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
       clock,
     })
     const directory: PeerDirectory = new PeerDirectory({
-      slownessOf: (database, peerId, nowMs) => readTimes.slownessOf(database, peerId, nowMs),
+      troubleAt: (database, peerId, nowMs) => readTimes.troubleAt(database, peerId, nowMs),
       membership,
       databases,
       health: latency.health,
@@ -94,8 +94,12 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
       clock,
     })
     directory.usesForecasts = options.forecast === 'on'
+    const { nameOf, self } = membership
+    const avoided = new AvoidedCopies({ ...deps, selfPeerId: self.peerId, nameOf, readTimes })
+    load.listeners.add({ handleReading: () => avoided.review() })
     return {
       directory,
+      avoided,
       readTimes,
       readShares: new ReadShares({
         clock,

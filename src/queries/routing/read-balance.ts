@@ -4,7 +4,7 @@
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
 import type { NodeStatements } from './core/estimate/measured.ts'
-import { SHORT_READ_MS } from './core/estimate/paces.ts'
+import { SHORT_READ_MS } from './core/record/statement-times.ts'
 import type { StayReason } from './core/stay-reasons.ts'
 import type { LocalView } from './core/types.ts'
 
@@ -27,6 +27,8 @@ export interface ReadBalanceDeps {
 export class Claim {
   /** Returns `Plan.stay` for the copy that has answered, which may be a fallback. */
   stayAt: (peerId: string) => StayReason | null = () => null
+  /** See `Explanation.isShortage`. */
+  isShortage = false
   /** The queries at the copy when this one began, including itself. */
   runningAtStart = 1
   readonly #counter: 'count' | 'connecting'

@@ -1,30 +1,32 @@
 /**
- * Learns from the statements of this node's clients which PostgreSQL servers are slow, what reads
- * cost, and how quickly each copy answers. All kinds of client report here.
+ * Keeps the record of reads of each database (core/record/read-record.ts). All kinds of client report
+ * their statements here, and routing asks what follows from them.
  */
 import type { Clock } from '../../base/time/clock.ts'
+import type { Trouble } from '../../databases/copies/core/trouble.ts'
 import type { Database } from '../../databases/database.ts'
 import type { Databases } from '../../databases/databases.ts'
 import type { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'
 import { perShape, shapeOf } from '../../sql/postgres-shape.ts'
-import { Paces, SHORT_READ_MS } from './core/estimate/paces.ts'
-import { BUSY_CPU_PERCENT } from './core/estimate/soonest.ts'
-import { canRelieve } from './core/load-sharing.ts'
 import type { RoutingOptions } from './core/options.ts'
-import { ReadCosts } from './core/read-costs.ts'
-import { SlowServers, type Slowness } from './core/slow-servers.ts'
-import { Starvation, STARVED_WAIT_MS, type StarvedTimes } from './core/starvation.ts'
+import { canRelieve } from './core/pressure.ts'
+import { isFarLonger } from './core/record/copy-health.ts'
+import { ReadRecord } from './core/record/read-record.ts'
+import { SHORT_READ_MS } from './core/record/statement-times.ts'
+import type { Sign } from './core/record/suspicion.ts'
 import type { LocalView, PeerView } from './core/types.ts'
 
 const OUTLINE_CHARACTERS_MAX = 1_000
 const VALUES = /'[^']*'|\b\d[\d., ]*/g
+/** From this CPU use on, reads may be long because they wait for a core. */
+const BUSY_CPU_PERCENT = 50
 
 export interface ReadTimesDeps {
   readonly selfPeerId: string
   readonly databases: Pick<Databases, 'get'>
   readonly monitor: Pick<
     LoadMonitor,
-    'cores' | 'drill' | 'memoryPercent' | 'strain' | 'thresholdsFor'
+    'cores' | 'cpuPercent' | 'drill' | 'memoryPercent' | 'strain' | 'thresholdsFor'
   >
   readonly localView: (database: string) => LocalView
   readonly peerViews: (database: string) => readonly PeerView[]
@@ -44,44 +46,30 @@ export interface TimedStatement {
   readonly endedMs?: number | undefined
 }
 
-interface Learned {
-  readonly slow: SlowServers
-  readonly costs: ReadCosts
-  readonly paces: Paces
-  readonly starvation: Starvation
-}
-
 export class ReadTimes {
   readonly #deps: ReadTimesDeps
-  readonly #learned = new WeakMap<Database, Learned>()
+  readonly #records = new WeakMap<Database, ReadRecord>()
 
   constructor(deps: ReadTimesDeps) {
     this.#deps = deps
   }
 
-  slownessOf(
-    database: Database,
-    peerId: string,
-    nowMs = this.#deps.clock.nowMs(),
-  ): Slowness | null {
-    return this.#learned.get(database)?.slow.slownessOf(nowMs, peerId) ?? null
+  recordOf(database: Database): ReadRecord {
+    const known = this.#records.get(database)
+    if (known !== undefined) return known
+    const { options, selfPeerId, clock } = this.#deps
+    const record = new ReadRecord(options, (...sign) => this.#maySuspect(database, ...sign))
+    database.reads.isLocalInDoubt = () => record.isInDoubt(clock.nowMs(), selfPeerId)
+    this.#records.set(database, record)
+    return record
   }
 
-  /** Returns null until a copy has answered a read. */
-  pacesOf(database: Database): Paces | null {
-    return this.#learned.get(database)?.paces ?? null
-  }
-
-  starvedTimesOf(database: Database, usualMs: number): StarvedTimes | null {
-    if (!this.#isStarved) return null
-    return (
-      this.#learned.get(database)?.starvation.timesOf(this.#deps.clock.nowMs(), usualMs) ?? null
-    )
-  }
-
-  get #isStarved(): boolean {
-    const { drill, strain } = this.#deps.monitor
-    return !drill && strain.waitMs >= STARVED_WAIT_MS
+  /** Returns why reads avoid a copy now; undefined if they do not, or a trial is due. */
+  troubleAt(database: Database, peerId: string, nowMs: number): Trouble | undefined {
+    const record = this.#records.get(database)
+    if (record === undefined || record.unwell.size === 0) return undefined
+    const health = record.healthOf(nowMs, peerId)
+    return (health?.isAvoided(nowMs) === true ? health.trouble : null) ?? undefined
   }
 
   /**
@@ -90,16 +78,20 @@ export class ReadTimes {
    */
   costMsOf(name: string, texts: () => readonly string[] | null, statements?: number): number {
     const database = this.#deps.databases.get(name)
-    const learned = this.#learned.get(database)
-    const all = learned && texts()
-    if (!all || this.#movesAll(database)) return Infinity
-    const { costs, paces } = learned
-    let costMs = statements ? costs.transactionMs(this.#deps.clock.nowMs()) / statements : 0
+    const times = this.#records.get(database)?.statements
+    const all = times?.isEmpty === false ? texts() : null
+    if (times === undefined || all === null || this.#movesAll(database)) return Infinity
+    const [{ local }, nowMs] = [database, this.#deps.clock.nowMs()]
+    // A transaction cannot leave the primary, so it costs as much as a report that may follow.
+    let costMs = statements ? times.reportMs(nowMs) / statements : 0
     for (const sql of all) {
       const outline = outlineOf(sql)
-      const usualMs = paces.usualMs(outline)
-      const isShort = database.local === null && usualMs < SHORT_READ_MS
-      if (!isShort && !costs.isCheap(outline)) costMs = Math.max(costMs, usualMs)
+      const usualMs = times.usualMs(outline)
+      const isCheap =
+        local === null
+          ? usualMs < SHORT_READ_MS
+          : local.engineKind === 'postgres' && times.isCheap(nowMs, outline)
+      if (!isCheap) costMs = Math.max(costMs, usualMs)
     }
     return costMs
   }
@@ -116,67 +108,57 @@ export class ReadTimes {
     return database.local === null && database.roundTripMs > this.#deps.options.tieMs
   }
 
-  handlePlaced(database: Database, peerId: string): void {
-    this.#learned.get(database)?.slow.handlePlaced(this.#deps.clock.nowMs(), peerId)
-  }
-
   handleEnd(statement: TimedStatement): void {
     const { databases, selfPeerId, monitor, clock } = this.#deps
     const { database: name, peerId, sql, isRead, durationMs, running } = statement
     const database = databases.get(name)
     if (!database.hasOtherCopies || database.cluster !== null) return
     const copy = database.copyAt(peerId)
-    if (copy === null) return
-    const isPostgres = copy.engineKind === 'postgres'
-    const { slow, costs, paces, starvation } = this.#of(database)
-    if (!isRead) return database.local === null ? undefined : costs.handleOther(outlineOf(sql))
-    const nowMs = statement.endedMs ?? clock.nowMs()
-    const outline = outlineOf(sql)
-    // Distance is not slowness.
-    const workMs = Math.max(0, durationMs - (copy.roundTripMs ?? 0))
-    const read = { peerId, outline, workMs, running }
-    if (this.#isStarved) {
-      const isLocal = peerId === selfPeerId
-      // The question for a replica's position has woken the node once more.
-      const askedMs = isLocal || copy.isPrimary ? 0 : monitor.strain.waitMs
-      const usualMs = paces.usualMs(outline)
-      starvation.handleRead(nowMs, { isLocal, durationMs: workMs + askedMs, usualMs })
-    }
-    paces.handleRead(nowMs, read)
-    if (isPostgres) slow.handleRead(nowMs, read)
-    if (database.local === null) costs.handleRead(nowMs, outline, workMs, 1)
-    else if (!isPostgres) return
-    else if (peerId !== selfPeerId) costs.handleRemoteRead(nowMs, outline, durationMs / running)
-    // A quota of less than a core lets a single short statement run at full speed.
-    else costs.handleRead(nowMs, outline, durationMs, running === 1 ? 1 : monitor.cores / running)
+    if (copy === null || (!isRead && database.local === null)) return
+    const [record, outline] = [this.recordOf(database), outlineOf(sql)]
+    if (!isRead) return record.statements.handleOther(outline)
+    const [distanceMs, isLocal] = [copy.roundTripMs ?? 0, peerId === selfPeerId]
+    // Statements that run at once share the cores. A quota of less than a core lets a single short
+    // statement run at full speed.
+    const coresEach = running === 1 ? 1 : Math.min(1, monitor.cores / running)
+    record.handleAnswer(statement.endedMs ?? clock.nowMs(), {
+      peerId,
+      outline,
+      // Distance is not slowness.
+      workMs: Math.max(0, durationMs - distanceMs),
+      distanceMs,
+      running,
+      isHostIdle: isLocal && running > 1 && this.#isHostIdle,
+      costMs: isLocal ? durationMs * coresEach : undefined,
+    })
   }
 
-  #of(database: Database): Learned {
-    let learned = this.#learned.get(database)
-    if (learned === undefined) {
-      const slow = new SlowServers(this.#deps.options, (peerId) =>
-        this.#maySuspect(database, peerId),
-      )
-      learned = { slow, costs: new ReadCosts(), paces: new Paces(), starvation: new Starvation() }
-      this.#learned.set(database, learned)
-    }
-    return learned
+  /** The readings show a burst too late, so the last glances count too. */
+  get #isHostIdle(): boolean {
+    const { cpuPercent, drill, strain } = this.#deps.monitor
+    return Math.max(cpuPercent, drill ? 0 : (strain.peakPercent ?? 0)) < BUSY_CPU_PERCENT
   }
 
-  #maySuspect(database: Database, peerId: string): boolean {
-    const local = this.#deps.localView(database.name)
-    const peers = this.#deps.peerViews(database.name)
+  #maySuspect(database: Database, peerId: string, sign: Sign): boolean {
+    const { localView, peerViews, options, clock } = this.#deps
+    const [local, peers] = [localView(database.name), peerViews(database.name)]
     const suspect = [local, ...peers].find((copy) => copy.peerId === peerId)
-    // Long reads at a busy host are a matter of load, which has its own rules.
-    if ((suspect?.cpuPercent ?? 0) >= BUSY_CPU_PERCENT) return false
-    // The readings show a burst too late.
-    const { drill, strain } = this.#deps.monitor
-    if (suspect === local && !drill && (strain.peakPercent ?? 0) >= BUSY_CPU_PERCENT) return false
     const others = peers.filter((peer) => peer !== suspect && canRelieve(peer))
-    const [{ paces }, nowMs] = [this.#of(database), this.#deps.clock.nowMs()]
+    // An overload has its own rules.
+    if (suspect === undefined || suspect.overloaded || (suspect === local && local.strain))
+      return false
+    if (sign === 'late') return others.length > 0 || (suspect !== local && local.ready)
+    if ((suspect.cpuPercent ?? 0) >= BUSY_CPU_PERCENT) return false
+    if (suspect === local && !this.#isHostIdle) return false
     // Peers that share the reads are compared by their paces, and a trial would only add queues.
-    const isCompared = suspect !== local && others.some((one) => paces.isKnown(nowMs, one.peerId))
-    return others.length > 0 && !isCompared
+    const record = this.recordOf(database)
+    if (suspect !== local && others.some((one) => record.isPaceKnown(clock.nowMs(), one.peerId)))
+      return false
+    if (database.copyAt(peerId)?.engineKind === 'postgres') return others.length > 0
+    // Long reads are the ordinary work of DuckDB, so there most peers must report far shorter ones.
+    const reportsMs = others.flatMap(({ serviceMs }) => serviceMs ?? [])
+    const shorter = reportsMs.filter((ms) => isFarLonger(suspect.serviceMs ?? 0, ms, options))
+    return shorter.length > 0 && 2 * shorter.length >= reportsMs.length
   }
 }
 
@@ -186,6 +168,6 @@ const outlineOfShape = perShape((text) =>
   Buffer.from(text.slice(-OUTLINE_CHARACTERS_MAX)).toString().replace(VALUES, '?'),
 )
 
-function outlineOf(sql: string): string {
+export function outlineOf(sql: string): string {
   return outlineOfShape(shapeOf(sql))
 }

@@ -2,6 +2,7 @@
  * Puts the plan of a query into words, without running it. Where chance decides, it shows a query
  * that leaves this node, and the best of nearly equal peers.
  */
+import { describeTrouble } from '../../databases/copies/core/trouble.ts'
 import { formatDuration } from '../../base/duration-text.ts'
 import type { MeshError } from '../../base/errors.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
@@ -48,7 +49,6 @@ export interface ExplainInput {
 
 /** Bounds the candidates in the answer, which must fit one line of the control protocol. */
 const candidatesMax = 1_000
-const SLOW_TEXT = 'has answered recent reads slowly'
 
 /** @throws MeshError ERR_OPTION_INVALID for a strategy that does not exist */
 export function explainRoute(
@@ -236,6 +236,7 @@ function reasonOf(
     case 'not-alive':
       return `It ${peer.state === 'failed' || peer.state === 'left' ? 'has' : 'is'} ${peer.state}`
     case 'unhealthy':
+      if (peer.trouble) return `It ${describeTrouble(peer.trouble)}`
       return 'It is unhealthy; rdb db:nodes says why'
     case 'overloaded':
       return (
@@ -253,8 +254,7 @@ function reasonOf(
         ? `Behind others by its score${score === null ? '' : `, ${Number(score.toPrecision(3))}`}`
         : 'It could take it, but it stays here'
     case 'slow':
-      if (peer.isSlowed === true) return `It ${SLOW_TEXT}`
-      return `A query takes ${Math.round(peer.serviceMs ?? 0)} ms there, much longer than elsewhere`
+      return `It ${describeTrouble(peer.trouble ?? { code: 'slow' })}`
     case 'degraded':
       return peer.state === 'suspect'
         ? 'It is suspected to have failed'
@@ -303,7 +303,7 @@ function overloadOf({ statusReason = null }: PeerView): string | null {
 /** Says why a fallback comes late although its score may be the best. */
 function drawbackOf(peer: PeerView): string {
   if (peer.isLagging === true) return `; it ${lagText(peer)}`
-  return peer.isSlowed === true ? `; it ${SLOW_TEXT}` : ''
+  return peer.trouble ? `; it ${describeTrouble(peer.trouble)}` : ''
 }
 
 function lagText({ lagMs }: PeerView): string {

@@ -10,16 +10,16 @@ import { isConnection, isStatement, type Routable } from '../placement/routable.
 import type { Sessions } from '../placement/sessions.ts'
 import type { Narrowed } from '../placement/writer-choice.ts'
 import type { Measured } from './core/estimate/measured.ts'
-import { Paces } from './core/estimate/paces.ts'
 import { measuredLatencyMs } from './core/explain-candidates.ts'
 import { reviewHeld, type HeldCopy, type Review } from './core/held-copy.ts'
-import { ROUTING_OPTIONS, type RoutingOptions } from './core/options.ts'
+import { parseRoutingOptions, ROUTING_OPTIONS, type RoutingOptions } from './core/options.ts'
 import { firstOf, planRoute, type Plan, type PlanInput } from './core/plan-route.ts'
+import { ReadRecord, type Departure } from './core/record/read-record.ts'
 import { lowest } from './core/strategies/choices.ts'
 import { nearest } from './core/strategies/nearest.ts'
 import type { StrategySet } from './core/strategies/registry.ts'
 import type { RoutingStrategy } from './core/strategies/strategy.ts'
-import type { LocalView, PeerView, RouteRequest } from './core/types.ts'
+import type { CopyView, LocalView, PeerView, RouteRequest } from './core/types.ts'
 import { whyStays } from './core/why-stays.ts'
 import type { PriceRouting } from './price-routing.ts'
 import type { Claim, ReadBalance } from './read-balance.ts'
@@ -58,13 +58,15 @@ export interface RouteQuestion extends Pick<RouteRequest, 'costMs' | 'statements
   readonly tables: readonly string[]
   /** PeerIds of the copies that do not have what the request must see. */
   readonly lacking?: ReadonlySet<string>
+  /** The copies that this read has left. It goes back there only if no other copy takes it. */
+  readonly left?: readonly Departure[] | undefined
   /** Present where several servers take writes. */
   readonly among?: Narrowed | undefined
   /** Replaces the node's chance, for a session that must get the same answer when it asks again. */
   readonly random?: Random | undefined
 }
 
-const UNMEASURED = new Paces()
+const UNMEASURED = new ReadRecord(parseRoutingOptions(), () => false)
 
 export class Router {
   readonly #deps: RouterDeps
@@ -77,7 +79,7 @@ export class Router {
 
   /** Plans a request that is about to run. @throws MeshError ERR_OPTION_INVALID */
   plan(question: RouteQuestion, local: LocalView, claim?: Claim): Plan {
-    const { databases, balance, pricing, readTimes } = this.#deps
+    const { databases, balance, pricing, clock } = this.#deps
     const { request } = question
     claim?.end()
     const input = this.#inputFor(question, local, false)
@@ -87,13 +89,14 @@ export class Router {
     pricing?.handlePlanned(plan, input, request)
     if (claim !== undefined) {
       if (balance !== undefined && input.measured !== undefined) claim.begin(balance.at(first))
+      claim.isShortage = plan.explanation.isShortage
       claim.stayAt = (peerId) =>
         peerId === first
           ? plan.stay
-          : whyStays(input.peers().find((peer) => peer.peerId === peerId) ?? local, input)
+          : whyStays(input.peers().find((peer) => peer.peerId === peerId) ?? input.local, input)
     }
     if (input.request.access !== 'write')
-      readTimes?.handlePlaced(databases.get(request.database), first)
+      this.#recordOf(databases.get(request.database)).unwell.get(first)?.handlePlaced(clock.nowMs())
     return plan
   }
 
@@ -107,6 +110,10 @@ export class Router {
   review(question: RouteQuestion, held: HeldCopy): Review {
     const local = this.#deps.localView(question.request.database)
     return reviewHeld(this.#inputFor(question, local, true), held)
+  }
+
+  #recordOf(owner: Database): ReadRecord {
+    return this.#deps.readTimes?.recordOf(owner) ?? UNMEASURED
   }
 
   #inputFor(question: RouteQuestion, local: LocalView, isPreview: boolean): PlanInput {
@@ -129,8 +136,10 @@ export class Router {
     // The hint of a forwarded query may name a strategy that only the entry node has.
     const strategy = hints.strategy === null || forwarded ? standard : byName.get(hints.strategy)
     let peers: readonly PeerView[] | null = forwarded ? [] : null
+    const [nowMs, record, { left }] = [clock.nowMs(), this.#recordOf(owner), question]
+    const unwell = forwarded || record.unwell.size === 0 ? [] : [...record.unwell.keys()]
     return {
-      nowMs: clock.nowMs(),
+      nowMs,
       request: {
         database,
         access,
@@ -143,10 +152,11 @@ export class Router {
         isHot,
       },
       level,
-      local,
+      local: withDeparture(local, left),
       peers: () => {
         if (peers !== null) return peers
         peers = this.#peersFor(question, owner, level)
+        if (left?.length) peers = peers.map((peer) => withDeparture(peer, left))
         if (!isPreview && peers.length > 0 && strategy.usesProbes === true) requestProbes(peers)
         return peers
       },
@@ -158,6 +168,13 @@ export class Router {
       measured: forwarded ? undefined : this.#measuredFor(question, owner, level),
       isBehind: (peerId) => owner.reads.isBehind(peerId),
       isDetour: (question.lacking?.size ?? 0) > 0,
+      hasTrouble: Boolean(left?.length) || unwell.length > 0 || local.trouble !== undefined,
+      // A read that has left a copy has waited enough.
+      trialAt: left?.length
+        ? null
+        : (unwell.find(
+            (id) => id !== local.peerId && record.healthOf(nowMs, id)?.isTrialDue(nowMs),
+          ) ?? null),
       explain,
     }
   }
@@ -179,26 +196,26 @@ export class Router {
   }
 
   #measuredFor(question: RouteQuestion, owner: Database, level: ReadLevel): Measured | undefined {
-    const { balance, readTimes, routeTo, clock } = this.#deps
+    const { balance, routeTo, clock } = this.#deps
     if (balance === undefined || owner.cluster !== null) return undefined
     const { request, costMs = Infinity } = question
     const { reads, isReplicated } = owner
-    const paces = readTimes?.pacesOf(owner) ?? UNMEASURED
+    const record = this.#recordOf(owner)
+    const { shortMs, meanMs } = record.statements
     const { now, mean } = reads.positions.waiting
     const asksPrimary = isReplicated && (level === 'strong' || level === 'latest')
     // Copies without a primary may differ, so a mere queue moves no query among them.
     const leavesQueue = isConnection(request) || (isStatement(request) && isReplicated)
-    const usualMs = costMs === 0 ? paces.shortMs : costMs === Infinity ? paces.meanMs : costMs
+    const usualMs = costMs === 0 ? shortMs : costMs === Infinity ? meanMs : costMs
     return {
       usualMs,
-      starved: readTimes?.starvedTimesOf(owner, usualMs) ?? null,
       distanceMsTo: (peer) => {
         const directMs = owner.copyAt(peer.peerId)?.roundTripMs
         if (routeTo(peer.peerId) === null) return directMs ?? measuredLatencyMs(peer)
         // Sessions take no detour, so a peer that queries reach by one is not near for them.
         return isConnection(request) ? null : measuredLatencyMs(peer)
       },
-      paceAt: (peerId) => paces.at(clock.nowMs(), peerId),
+      paceAt: (peerId) => record.paceAt(clock.nowMs(), peerId),
       statementsAt: balance.at,
       questionMs: asksPrimary ? owner.roundTripMs : 0,
       starvedWaitMs: reads.starvedWaitMs,
@@ -208,6 +225,11 @@ export class Router {
       fullCores: leavesQueue ? balance.fullCores(owner.name) : null,
     }
   }
+}
+
+function withDeparture<View extends CopyView>(view: View, left: RouteQuestion['left']): View {
+  const trouble = left?.find(({ peerId }) => peerId === view.peerId)
+  return trouble === undefined ? view : { ...view, trouble, isSlowed: false }
 }
 
 /** The same strategy without side effects: uses `rank` if it has none, otherwise the score. */

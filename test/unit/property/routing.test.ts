@@ -83,7 +83,6 @@ const local: fc.Arbitrary<LocalView> = fc.record({
   cpuPercent: fc.constant(0),
   memoryPercent: fc.constant(0),
   inFlight: fc.nat(70),
-  inFlightMax: fc.constant(64),
   excessRatio: fc.double({ min: 0, max: 1, noNaN: true }),
   lagMs: fc.constantFrom(null, 0, 500),
 })
@@ -183,11 +182,7 @@ function tier(candidate: PeerView): number {
 }
 
 function couldRunHere(input: Scene): boolean {
-  return (
-    suits(input, input.local) &&
-    !input.local.draining &&
-    input.local.inFlight < input.local.inFlightMax
-  )
+  return suits(input, input.local) && !input.local.draining
 }
 
 describe('every decision, by whatever strategy', () => {
@@ -359,7 +354,6 @@ describe('the chosen peer', () => {
     cpuPercent: 0,
     memoryPercent: 0,
     inFlight: 0,
-    inFlightMax: 64,
     excessRatio: 1,
     lagMs: 0,
   }

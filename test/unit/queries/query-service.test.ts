@@ -615,8 +615,8 @@ describe('failover', () => {
     [
       'slowness',
       {},
-      { comparison: { hereMs: 900, elsewhereMs: 90, elsewhereName: 'near', forwardedRatio: 1 } },
-      'A query takes 900 ms here, 10 × as long as at near; no peer could answer',
+      { trouble: { code: 'slow' } as const },
+      'Local copy of users answers slowly; no peer could answer',
     ],
   ])('does not report an overload after %s', async (_, request, local, reason) => {
     const { ask, service } = setUp({

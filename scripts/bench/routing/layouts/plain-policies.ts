@@ -1,6 +1,6 @@
 /** Plain balancers, which choose among the copies that the product's rule allows. */
 import { randomInteger } from '../../../../src/base/core/random.ts'
-import { WORTH_FORWARDING_MS } from '../../../../src/queries/routing/core/read-costs.ts'
+import { WORTH_FORWARDING_MS } from '../../../../src/queries/routing/core/record/statement-times.ts'
 import { isPressed, type Entry, type Host, type Policy } from './run.ts'
 
 export const PLAIN_POLICIES: Readonly<Record<string, Policy>> = {

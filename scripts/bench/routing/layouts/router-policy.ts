@@ -4,10 +4,10 @@ import { pathToFileURL } from 'node:url'
 import { LoadMonitor } from '../../../../src/mesh/load/core/load-monitor.ts'
 import { FROM_CLIENT } from '../../../../src/queries/placement/routable.ts'
 import { FeedbackBook } from '../../../../src/queries/routing/core/feedback/feedback.ts'
-import { excessRatio } from '../../../../src/queries/routing/core/load-sharing.ts'
-import { parseRoutingOptions } from '../../../../src/queries/routing/core/options.ts'
+import { excessRatio } from '../../../../src/queries/routing/core/pressure.ts'
+import type * as Options from '../../../../src/queries/routing/core/options.ts'
 import { firstOf } from '../../../../src/queries/routing/core/plan-route.ts'
-import { StrategySet } from '../../../../src/queries/routing/core/strategies/registry.ts'
+import type * as Strategies from '../../../../src/queries/routing/core/strategies/registry.ts'
 import type { LocalView, PeerView } from '../../../../src/queries/routing/core/types.ts'
 import type * as Balance from '../../../../src/queries/routing/read-balance.ts'
 import type * as Times from '../../../../src/queries/routing/read-times.ts'
@@ -15,7 +15,10 @@ import type * as Routing from '../../../../src/queries/routing/router.ts'
 import { NO_HINTS } from '../../../../src/sql/hints.ts'
 import type { Entry, Host, Policy } from './run.ts'
 
-type Build = typeof Balance & typeof Times & typeof Routing
+type Build = typeof Balance & typeof Times & typeof Routing & typeof Options & typeof Strategies
+
+/** A router goes by its estimates only with the default strategy of its own build. */
+const MODULES = ['router', 'read-balance', 'read-times', 'core/options', 'core/strategies/registry']
 
 const SITE = { datacenter: '', rack: '' }
 const READ = { ...FROM_CLIENT, database: 'db', access: 'read', priority: 'normal' } as const
@@ -23,33 +26,32 @@ const READ = { ...FROM_CLIENT, database: 'db', access: 'read', priority: 'normal
 export async function routerOf(checkout: string): Promise<Policy> {
   const load = (file: string): Promise<object> =>
     import(pathToFileURL(join(checkout, 'src/queries/routing', file)).href) as Promise<object>
-  const modules = await Promise.all(['router.ts', 'read-balance.ts', 'read-times.ts'].map(load))
+  const modules = await Promise.all(MODULES.map((name) => load(`${name}.ts`)))
   return (entry) => openRouter(Object.assign({}, ...modules) as Build, entry)
 }
 
 /** A copy's PeerId is its index. */
 function openRouter(build: Build, entry: Entry): ReturnType<Policy> {
   const { hosts, home, random, time: clock } = entry
-  const [owner, options] = [databaseOf(entry) as never, parseRoutingOptions()]
+  const [owner, options] = [databaseOf(entry) as never, build.parseRoutingOptions()]
   const feedback = new FeedbackBook({}, random)
   const monitor = hosts[home ?? -1]?.monitor ?? new LoadMonitor({ peerId: 'entry' })
   const others = hosts.map((_, at) => at).filter((at) => at !== home)
   const views = {
     selfPeerId: String(home),
     databases: { get: () => owner, names: () => [] },
-    localView: (): LocalView => localView(entry, readTimes.slownessOf(owner, String(home))),
+    localView: (): LocalView => ({ ...localView(entry), ...findingsAt(String(home)) }),
     peerViews: (): PeerView[] =>
-      others.map((at) =>
-        peerView(entry, at, {
-          feedback: feedback.feedback(clock.nowMs(), String(at)),
-          isSlowed: readTimes.slownessOf(owner, String(at)) !== null,
-        }),
-      ),
+      others.map((at) => ({
+        ...peerView(entry, at, feedback.feedback(clock.nowMs(), String(at))),
+        ...findingsAt(String(at)),
+      })),
     clock,
   }
   const readTimes = new build.ReadTimes({ ...views, monitor, options })
+  const findingsAt = (peerId: string): object => findingsOf(readTimes, owner, peerId, clock.nowMs())
   const balance = new build.ReadBalance({ ...views, coresFor: (name) => monitor.coresFor(name) })
-  const byName = new StrategySet({ random })
+  const byName = new build.StrategySet({ random })
   const router = new build.Router({
     ...views,
     self: views.localView(),
@@ -105,10 +107,23 @@ function databaseOf({ layout, hosts, home, distancesMs, waiting }: Entry): objec
   }
 }
 
-function localView(
-  { hosts, home }: Entry,
-  slowness: ReturnType<Times.ReadTimes['slownessOf']>,
-): LocalView {
+/** Returns the fields of a copy's view that say whether it is slow, as each build names them. */
+function findingsOf(
+  times: Times.ReadTimes | { slownessOf(owner: never, peerId: string): object | null },
+  owner: never,
+  peerId: string,
+  nowMs: number,
+): object {
+  if ('troubleAt' in times) {
+    const trouble = times.troubleAt(owner, peerId, nowMs)
+    return { trouble, isSlowed: trouble?.code === 'slow' }
+  }
+  const slowness = times.slownessOf(owner, peerId)
+  const comparison = slowness && { ...slowness, elsewhereName: null, forwardedRatio: 1 }
+  return { comparison, isSlowed: slowness !== null, inFlightMax: Infinity }
+}
+
+function localView({ hosts, home }: Entry): LocalView {
   const host = hosts[home ?? -1]
   const strain = host?.monitor.strainFor('db') ?? null
   return {
@@ -134,7 +149,6 @@ function localView(
     cpuPercent: host?.monitor.cpuPercent ?? 0,
     memoryPercent: 20,
     inFlight: host?.inFlight ?? 0,
-    inFlightMax: Infinity,
     excessRatio:
       host === undefined
         ? 0
@@ -143,14 +157,13 @@ function localView(
             host.monitor.options,
           ),
     lagMs: host?.lagMs ?? null,
-    comparison: slowness && { ...slowness, elsewhereName: null, forwardedRatio: 1 },
   }
 }
 
 function peerView(
   { layout: { hasReports }, hosts, distancesMs, inFlight }: Entry,
   at: number,
-  { feedback, isSlowed }: Required<Pick<PeerView, 'feedback' | 'isSlowed'>>,
+  feedback: PeerView['feedback'],
 ): PeerView {
   const { monitor, lagMs, reportedInFlight } = hosts[at] as Host
   const overloaded = hasReports && monitor.overloaded
@@ -160,7 +173,6 @@ function peerView(
     site: SITE,
     capacity: 1,
     feedback,
-    isSlowed,
     lagMs,
     state: 'alive',
     status: overloaded ? 'degraded' : 'healthy',

@@ -7,6 +7,7 @@ export type TroubleCode =
   | 'frozen'
   | 'no-connection'
   | 'damaged'
+  | 'failing'
   | 'no-memory'
   | 'no-disk'
   | 'behind'
@@ -17,7 +18,7 @@ export interface Trouble {
   readonly hereMs?: number
   /** The time of the same statement at another copy; absent until one has answered. */
   readonly elsewhereMs?: number
-  /** The copy's error, without the values that its message may quote: "SQLSTATE XX001". */
+  /** The copy's error, without the values that its message may quote: "error XX001". */
   readonly error?: string
 }
 
@@ -61,6 +62,10 @@ const WORDINGS: Readonly<Record<TroubleCode, Wording>> = {
     says: 'is damaged',
     nextStep: 'Check its log and its disk, and then rebuild it from a healthy copy.',
   },
+  failing: {
+    says: 'fails reads that another copy answers',
+    nextStep: 'Look for that error in its log.',
+  },
   'no-memory': {
     says: 'has run out of memory',
     nextStep: 'Give it as much memory as the other copies have.',
@@ -68,7 +73,8 @@ const WORDINGS: Readonly<Record<TroubleCode, Wording>> = {
   'no-disk': { says: 'has run out of disk space', nextStep: 'Free some space on its disk.' },
   behind: {
     says: 'is behind its primary',
-    nextStep: 'Check pg_stat_replication at the primary, and the disk and the locks of the replica.',
+    nextStep:
+      'Check pg_stat_replication at the primary, and the disk and the locks of the replica.',
   },
 }
 

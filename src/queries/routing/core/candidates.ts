@@ -7,7 +7,7 @@ import { isTooStale } from '../../../databases/copies/core/staleness.ts'
 import type { PassedOver } from '../../../query-protocol/core/route-explanation.ts'
 import { isInZone, wantedLabels } from '../../../sql/places.ts'
 import type { RoutingOptions } from './options.ts'
-import type { LastResort, LocalView, PeerView, RouteRequest } from './types.ts'
+import type { LastResort, PeerView, RouteRequest } from './types.ts'
 
 export interface Tiers {
   /** Healthy, with a recent load report. */
@@ -20,6 +20,8 @@ export interface Tiers {
   readonly ejected: PeerView[]
   /** Used only if the query cannot run here at all. */
   readonly overloaded: PeerView[]
+  /** Their reads have failed or have been kept waiting (record/copy-health.ts). */
+  readonly sick: PeerView[]
   /** Old data, because the replica has lost its primary or lags: better than no answer. */
   readonly orphaned: PeerView[]
 }
@@ -34,29 +36,21 @@ export interface Eligibility {
   readonly labels: readonly WantedLabel[] | null
   /** The allowed lag; null for writes. */
   readonly maxStalenessMs: number | null
-  /** Service time, round trip included, from which a peer is slow; Infinity if not compared. */
-  readonly slowFromMs: number
   readonly inFlightFromHereMax: number
   readonly staleAfterMs: number
 }
 
 export function eligibilityOf(
   { access, hints }: RouteRequest,
-  { comparison }: LocalView,
-  { slowRatio, slowMarginMs, inFlightFromHereMax, staleAfterMs }: RoutingOptions,
+  { inFlightFromHereMax, staleAfterMs }: RoutingOptions,
 ): Eligibility {
   const isWrite = access === 'write'
-  const elsewhereMs = comparison?.elsewhereMs ?? null
   return {
     isWrite,
     pinnedTo: hints.pinnedTo,
     zone: isWrite ? null : hints.zone,
     labels: isWrite ? null : wantedLabels(hints),
     maxStalenessMs: isWrite ? null : hints.maxStalenessMs,
-    slowFromMs:
-      elsewhereMs === null
-        ? Infinity
-        : Math.max(slowRatio * elsewhereMs, elsewhereMs + slowMarginMs),
     inFlightFromHereMax,
     staleAfterMs,
   }
@@ -72,18 +66,19 @@ const standing = {
   degraded: 2,
   ejected: 3,
   overloaded: 4,
-  orphaned: 5,
-  'does-not-serve': 6,
-  'pinned-elsewhere': 7,
-  'not-primary': 8,
-  'not-alive': 9,
-  unhealthy: 10,
-  'not-ready': 11,
-  'other-zone': 12,
-  'too-stale': 13,
-  'too-many-in-flight': 14,
-  'other-labels': 15,
-  forbidden: 16,
+  sick: 5,
+  orphaned: 6,
+  'does-not-serve': 7,
+  'pinned-elsewhere': 8,
+  'not-primary': 9,
+  'not-alive': 10,
+  unhealthy: 11,
+  'not-ready': 12,
+  'other-zone': 13,
+  'too-stale': 14,
+  'too-many-in-flight': 15,
+  'other-labels': 16,
+  forbidden: 17,
 } as const satisfies Partial<Record<keyof Tiers | PassedOver, number>>
 
 const standingNames = Object.keys(standing) as ReadonlyArray<keyof typeof standing>
@@ -103,11 +98,12 @@ export function standingNumber(peer: PeerView, eligibility: Eligibility): number
   if (peer.inFlightFromHere >= eligibility.inFlightFromHereMax)
     return standing['too-many-in-flight']
   if (peer.isOrphaned === true || peer.isLagging === true) return standing['orphaned']
+  if (peer.trouble !== undefined && peer.isSlowed !== true && !isWrite) return standing['sick']
   // A report of overload expires with its age and then excludes the peer no longer.
   const isFresh = peer.loadAgeMs !== null && peer.loadAgeMs <= eligibility.staleAfterMs
   if (peer.overloaded && isFresh) return standing['overloaded']
   if (peer.feedback !== null && peer.feedback.ejectedForMs > 0) return standing['ejected']
-  if (peer.status === 'degraded' || (!isWrite && isSlow(peer, eligibility.slowFromMs)))
+  if (peer.status === 'degraded' || (!isWrite && peer.isSlowed === true))
     return standing['degraded']
   return isFresh ? standing['fresh'] : standing['stale']
 }
@@ -124,6 +120,7 @@ export function tiers(peers: readonly PeerView[], eligibility: Eligibility): Tie
   const degraded: PeerView[] = []
   const ejected: PeerView[] = []
   const overloaded: PeerView[] = []
+  const sick: PeerView[] = []
   const orphaned: PeerView[] = []
   let freshCount = 0
   for (const peer of peers) {
@@ -143,39 +140,36 @@ export function tiers(peers: readonly PeerView[], eligibility: Eligibility): Tie
       case standing['overloaded']:
         overloaded.push(peer)
         break
+      case standing['sick']:
+        sick.push(peer)
+        break
       case standing['orphaned']:
         orphaned.push(peer)
         break
     }
   }
   fresh.length = freshCount
-  return { fresh, stale, degraded, ejected, overloaded, orphaned }
+  return { fresh, stale, degraded, ejected, overloaded, sick, orphaned }
 }
 
 function isForbidden({ refusal }: PeerView, isWrite: boolean): boolean {
   return refusal !== undefined && refusal !== null && (isWrite || refusal.action === 'queries')
 }
 
-/** A peer that reports no service time is not slow. */
-export function isSlow(peer: PeerView, slowFromMs: number): boolean {
-  if (peer.isSlowed === true) return true
-  // Most decisions compare nothing, and reading two fields of a thousand peers takes time.
-  if (slowFromMs === Infinity) return false
-  const { serviceMs, latencyMs } = peer
-  return serviceMs !== undefined && serviceMs !== null && serviceMs + (latencyMs ?? 0) >= slowFromMs
-}
-
 /**
- * The tiers, best first. `healthy`: those that improve on an overloaded local node. `following`:
- * those that improve on a local replica without a primary.
+ * The tiers that a query may use. `healthy` improves on an overloaded local node, and `answering`
+ * on a local copy that is sick or has lost its primary.
  */
+export type Wanted = 'healthy' | 'answering' | 'any'
+
+/** Returns the wanted tiers, best first. */
 export function inOrder(
-  { fresh, stale, degraded, ejected, overloaded, orphaned }: Tiers,
-  wanted: 'healthy' | 'following' | 'any',
+  { fresh, stale, degraded, ejected, overloaded, sick, orphaned }: Tiers,
+  wanted: Wanted,
 ): ReadonlyArray<readonly PeerView[]> {
   if (wanted === 'healthy') return [fresh, stale]
-  const following = [fresh, stale, degraded, ejected, overloaded]
-  return wanted === 'following' ? following : [...following, orphaned]
+  const answering = [fresh, stale, degraded, ejected, overloaded]
+  return wanted === 'answering' ? answering : [...answering, sick, orphaned]
 }
 
 export function lastResortOf({

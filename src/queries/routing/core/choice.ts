@@ -8,6 +8,7 @@ import type {
   LastResort,
   LoadShare,
   LocalView,
+  ObstacleCode,
   PeerView,
   RefusalCode,
   RouteRequest,
@@ -28,6 +29,10 @@ export interface Situation {
   readonly isBehind?: (peerId: string) => boolean
   /** A copy has refused this read already, because it lacked such commits. */
   readonly isDetour?: boolean
+  /** Reads avoid some copy of the database, because it is slow or sick. */
+  readonly hasTrouble?: boolean
+  /** PeerId of a sick peer that should get this read, to show whether it is well again. */
+  readonly trialAt?: string | null
 }
 
 export interface Choice {
@@ -35,6 +40,8 @@ export interface Choice {
   readonly chain: readonly PeerView[]
   /** The outcome if there is no peer, or none answers. */
   readonly otherwise: 'local' | 'local-overloaded' | RefusalCode
+  /** Why the query leaves the local copy; absent if it stays, or leaves only for a price. */
+  readonly obstacle?: ObstacleCode
   /** The state of the local copy, which holds wherever the query runs. */
   readonly cause: string
   /** Continues `cause` with what has led to the first copy. It changes along with that copy. */

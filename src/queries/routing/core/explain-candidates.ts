@@ -1,12 +1,5 @@
 /** Explains for every peer whether it was chosen and, if not, why it was passed over. */
-import {
-  eligibilityOf,
-  inOrder,
-  isSlow,
-  standingOf,
-  tiers,
-  type Eligibility,
-} from './candidates.ts'
+import { eligibilityOf, inOrder, standingOf, tiers, type Eligibility } from './candidates.ts'
 import type { RankContext, RoutingStrategy } from './strategies/strategy.ts'
 import type { AnswerEstimate, LocalView, PeerView, RouteRequest } from './types.ts'
 import type { CandidateExplanation } from '../../../query-protocol/core/route-explanation.ts'
@@ -20,20 +13,18 @@ export function explainCandidates(
   chain: readonly PeerView[],
   {
     request,
-    local,
     strategy,
     context,
     estimates,
   }: {
     readonly request: RouteRequest
-    readonly local: LocalView
     readonly strategy: RoutingStrategy
     readonly context: Omit<RankContext, 'random' | 'places'>
     /** If present, their totals are the scores. */
     readonly estimates: ReadonlyMap<string, AnswerEstimate> | null
   },
 ): CandidateExplanation[] {
-  const eligibility = eligibilityOf(request, local, context.options)
+  const eligibility = eligibilityOf(request, context.options)
   const scores = new Map<PeerView, number>()
   for (const tier of inOrder(tiers(peers, eligibility), 'any')) {
     if (tier.length === 0) continue
@@ -83,7 +74,9 @@ function verdictOf(
       // A replica that only lags shares the tier of those without a primary.
       return peer.isOrphaned === true ? standing : 'too-stale'
     case 'degraded':
-      return isSlow(peer, eligibility.slowFromMs) ? 'slow' : standing
+      return peer.isSlowed === true ? 'slow' : standing
+    case 'sick':
+      return 'unhealthy'
     default:
       return standing
   }

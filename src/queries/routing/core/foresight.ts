@@ -23,6 +23,8 @@ const DETOUR_MS = 5
 /** The other copy may lag by this much more. */
 const STALER_MS = 1_000
 
+const NO_PEERS = { degraded: [], ejected: [], overloaded: [], sick: [], orphaned: [] }
+
 /** The figures of a node that expects an overload. */
 type Relieved = Pick<PeerView, 'latencyMs' | 'serviceMs' | 'lagMs' | 'expected'>
 
@@ -39,14 +41,14 @@ export function foreseenOverload(
 /** Returns the peers that can take reads of this node ahead of its overload, and their share. */
 export function shareEarly(
   { fresh }: Tiers,
-  { expectedOverload = null, comparison, lagMs }: LocalView,
+  { expectedOverload = null, serviceMs = null, lagMs }: LocalView,
   options: RoutingOptions,
 ): { readonly usable: Tiers; readonly ratio: number } {
   const expected = expectedOverload && { ...expectedOverload, overloaded: true }
-  const here = { latencyMs: 0, serviceMs: comparison?.hereMs ?? null, lagMs, expected }
+  const here = { latencyMs: 0, serviceMs, lagMs, expected }
   const { roomy, ratio } = findRoom(fresh, [here, ...fresh.filter(expectsOverload)], options)
   return {
-    usable: { fresh: roomy, stale: [], degraded: [], ejected: [], overloaded: [], orphaned: [] },
+    usable: { ...NO_PEERS, fresh: roomy, stale: [] },
     ratio: Math.min(options.shareMin, ratio),
   }
 }

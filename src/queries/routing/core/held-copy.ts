@@ -1,7 +1,7 @@
 /** Decides whether a session should give up its connection for the copy that a new plan names. */
 import { isTooStale } from '../../../databases/copies/core/staleness.ts'
 import { eligibilityOf, standingNumber } from './candidates.ts'
-import { estimate, measuredOf } from './estimate/estimate.ts'
+import { choosesByEstimate, estimate } from './estimate/estimate.ts'
 import { tieMsOf } from './estimate/soonest.ts'
 import { firstOf, planRoute, type Plan, type PlanInput } from './plan-route.ts'
 import type { StayReason } from './stay-reasons.ts'
@@ -49,7 +49,7 @@ function compare(plan: Plan, input: PlanInput, { peerId, leavesFor }: HeldCopy):
   const isTooOld = maxStalenessMs !== null && isTooStale(held, maxStalenessMs)
   // A copy that is only full or in doubt still serves the sessions that it has.
   if (planned === undefined) return { outcome: isTooOld ? 'refuse' : 'stay', stay }
-  if (isTooOld) return { outcome: 'move', stay }
+  if (isTooOld || first === input.trialAt) return { outcome: 'move', stay }
   if (leavesFor === 'any' || (leavesFor === 'better' && isPreferred(planned, held, input)))
     return { outcome: 'move', stay }
   const [here, there] = [countAt(held, input), countAt(planned, input)]
@@ -75,7 +75,7 @@ function isPreferred(planned: CopyView, held: CopyView, input: PlanInput): boole
       request.costMs === 0 ||
       countAt(held, input) + countAt(local, input) === 0
     )
-  const eligibility = eligibilityOf(request, local, options)
+  const eligibility = eligibilityOf(request, options)
   return standingNumber(planned, eligibility) < standingNumber(held, eligibility)
 }
 
@@ -86,8 +86,8 @@ function isWorthMoving(
   input: PlanInput,
   leavesFor: HeldCopy['leavesFor'],
 ): boolean {
-  const measured = measuredOf(input)
-  if (measured === null) return false
+  const { measured } = input
+  if (measured === undefined || !choosesByEstimate(input)) return false
   const [there, here] = [estimate(planned, input, measured), estimate(held, input, measured)]
   const tieMs = tieMsOf(there, input.options)
   const gainMs = here.totalMs - there.totalMs

@@ -66,22 +66,22 @@ export const ROUTING_OPTIONS = {
   slowRatio: decimal(
     3,
     [1.1, 1_000],
-    'Reads start to leave a node where they take this many times as long as elsewhere; all leave at 1.5 times this value. Raise it if queries leave although the node is fast enough.',
+    'Reads avoid a copy where they take this many times as long as usual, and as at another copy. Raise it if reads leave a copy that is fast enough.',
   ),
   slowedRatio: decimal(
     2,
     [1.1, 1_000],
-    'All reads leave a node at once when they take this many times as long as elsewhere and have just become slower than usual. Raise it after false alarms.',
+    'Reads that have just become slower at a copy avoid it if they take this many times as long as at another copy. Raise it after false alarms.',
   ),
   slowMarginMs: duration(
-    50,
+    10,
     [0, 60_000],
-    'Extra time that queries must take here, whatever the ratio, before the node counts as slow. Raise it to keep short queries here.',
+    'Extra time that reads must take at a copy, whatever the ratio, before the copy counts as slow or a read as overdue. Raise it to keep short reads where they are.',
   ),
   slowSharePerSecond: decimal(
     0.2,
     [0.001, 100],
-    'Largest change per second in the share of reads that leaves a slow node. Lower it if load swings between nodes.',
+    'Has no effect: the estimate decides for each read whether it leaves a slow copy.',
   ),
   reliefRatio: decimal(
     2,
@@ -91,7 +91,7 @@ export const ROUTING_OPTIONS = {
   slowTrialMs: duration(
     1_000,
     [1, 600_000],
-    'After all reads have left a slow node, test one there after this time; it doubles after each slow result. Lower it to notice a recovery sooner.',
+    'After reads have left a slow or sick copy, test one there after this time; it doubles after each failed test. Lower it to notice a recovery sooner.',
   ),
   slowTrialMsMax: duration(
     15_000,

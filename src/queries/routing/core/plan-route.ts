@@ -2,16 +2,16 @@
  * Plans where a request runs: the copies in order, what they must have, and the reason. Queries,
  * sessions and `db:explain-route` all take this plan as it is. It depends only on its input.
  *
- * 1. Health and load say which copies may answer, the local one first (by-health.ts).
- * 2. One estimate of when each would answer orders them (estimate/), or else another strategy.
- * 3. Where nodes state prices, a cheaper copy nearby goes first (price/cheapest.ts).
+ * decide.ts orders the copies. Where nodes state prices, a cheaper copy nearby then goes first
+ * (price/cheapest.ts).
  */
 import type { ReadLevel } from '../../../base/core/consistency.ts'
-import { byHealth } from './by-health.ts'
 import { eligibilityOf, inOrder, tiers } from './candidates.ts'
 import { isRefusal, type Choice, type Situation } from './choice.ts'
-import { estimate, measuredOf } from './estimate/estimate.ts'
+import { decide } from './decide.ts'
+import { choosesByEstimate, estimate } from './estimate/estimate.ts'
 import { explainCandidates, measuredLatencyMs } from './explain-candidates.ts'
+import { OBSTACLES } from './obstacles.ts'
 import { byPrice, pricerOf, type Pricing } from './price/cheapest.ts'
 import { hasPrices } from './prices.ts'
 import { type StayReason, stayText } from './stay-reasons.ts'
@@ -75,7 +75,7 @@ export function firstOf(plan: Plan, selfPeerId: string): string | null {
 }
 
 function choose(input: PlanInput): Choice {
-  const usual = byHealth(input)
+  const usual = decide(input)
   if (usual.chain.length === 0 && isRefusal(usual.otherwise)) return usual
   return (input.pricing && byPrice(usual, input, input.pricing)) ?? usual
 }
@@ -87,38 +87,45 @@ function causeAmongServers({ request }: PlanInput, stay: StayReason | null): str
 }
 
 function explain(input: PlanInput, choice: Choice): Explanation {
-  const { chain, cause, because = '', share = null, price } = choice
+  const { chain, cause, because = '', share = null, price, obstacle } = choice
+  const isShortage = obstacle !== undefined && OBSTACLES[obstacle].isShortage === true
   const reason = cause + because
   const { nowMs, request, local, strategy, options, pricing } = input
-  const brief = { strategy: strategy.name, reason, candidates: [], share, ...(price && { price }) }
+  const brief = {
+    strategy: strategy.name,
+    reason,
+    isShortage,
+    candidates: [],
+    share,
+    ...(price && { price }),
+  }
   if (input.explain !== true) return brief
   const peers = input.peers()
   const context = { nowMs, site: local.site, options }
   const estimates = estimatesOf(input)
   const candidates = explainCandidates(peers, chain, {
     request,
-    local,
     strategy,
     context,
     estimates,
   })
-  if (estimates !== null) return { ...brief, candidates, estimates }
-  if (pricing === undefined || !hasPrices(local, peers)) return { ...brief, candidates }
+  const full = { ...brief, candidates, ...(estimates && { estimates }) }
+  if (pricing === undefined || !hasPrices(local, peers)) return full
   const priceAt = pricerOf(input, pricing)
   const prices = new Map(peers.map((peer) => [peer.peerId, { price: priceAt(peer) }]))
   return {
-    ...brief,
+    ...full,
     candidates: candidates.map((one) => ({ ...one, ...prices.get(one.peerId) })),
     localPrice: priceAt(local),
   }
 }
 
 function estimatesOf(input: PlanInput): ReadonlyMap<string, AnswerEstimate> | null {
-  const measured = measuredOf(input)
-  if (measured === null) return null
+  const { measured } = input
+  if (measured === undefined || !choosesByEstimate(input)) return null
   const estimates = new Map<string, AnswerEstimate>()
   const { local, request, options } = input
-  const usable = inOrder(tiers(input.peers(), eligibilityOf(request, local, options)), 'any').flat()
+  const usable = inOrder(tiers(input.peers(), eligibilityOf(request, options)), 'any').flat()
   for (const one of local.ready ? [local, ...usable] : usable) {
     const { copy, ...terms } = estimate(one, input, measured)
     estimates.set(copy.peerId, terms)

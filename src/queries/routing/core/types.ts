@@ -1,6 +1,7 @@
 /** The input of the router, its view of the mesh, and its decisions. */
 import type { Labels } from '../../../base/core/labels.ts'
 import type { Priority } from '../../../base/core/priority.ts'
+import type { Trouble } from '../../../databases/copies/core/trouble.ts'
 import type { PeerStatus } from '../../../mesh/latency/core/peer-status.ts'
 import type { ExpectedLoad, ReportedForecast } from '../../../mesh/load/core/types.ts'
 import type { MemberState } from '../../../mesh/membership/core/types.ts'
@@ -40,6 +41,8 @@ export interface Site {
 export interface PeerFeedback {
   /** Peak-sensitive response time, decayed to now; null before the first answer. */
   readonly peakEwmaMs: number | null
+  /** The part of `peakEwmaMs` that refusals and broken queries have added. */
+  readonly penaltyMs?: number
   /** Latest usable probe. */
   readonly probe: {
     readonly inFlight: number
@@ -52,17 +55,20 @@ export interface PeerFeedback {
   readonly warmth: number
 }
 
-/** How long a query of the database takes here and on the other copies (comparison.ts). */
-export interface Comparison {
-  /** Includes queueing; null if unknown. */
-  readonly hereMs: number | null
-  /** Includes the round trip; null if no copy reports it. */
-  readonly elsewhereMs: number | null
-  /** A copy that takes about `elsewhereMs`. */
-  readonly elsewhereName: string | null
-  /** Share of reads, 0–1, that leaves because this node is slower. */
-  readonly forwardedRatio: number
-}
+/** Why a query does not run on the local copy (obstacles.ts). */
+export type ObstacleCode =
+  | 'wrong-copy'
+  | 'not-ready'
+  | 'too-stale'
+  | 'draining'
+  | 'sick'
+  | 'orphaned'
+  | 'overload'
+  | 'strain'
+  | 'slow'
+  | 'preference'
+  | 'forecast'
+  | 'queue'
 
 export interface LocalView {
   readonly peerId: string
@@ -89,7 +95,6 @@ export interface LocalView {
   readonly cpuPercent: number
   readonly memoryPercent: number
   readonly inFlight: number
-  readonly inFlightMax: number
   /** Position of the load, 0–1, between its threshold and 100 % (`excessRatio`). */
   readonly excessRatio: number
   /** Lag behind the primary; null if unknown. */
@@ -98,8 +103,10 @@ export interface LocalView {
   readonly isOrphaned?: boolean
   /** The copy misses nothing that was written longer ago than this; at least `lagMs`. */
   readonly stalenessMs?: number | null
-  /** Absent if there is nothing to compare. */
-  readonly comparison?: Comparison | null
+  /** Why reads avoid the copy; absent if they do not. */
+  readonly trouble?: Trouble | undefined
+  /** The time that a query of the database takes here, as peers are told. */
+  readonly serviceMs?: number | null
   /** The forecast, if it expects an overload and the node routes by forecasts. */
   readonly expectedOverload?: ExpectedLoad | null
 }
@@ -121,8 +128,10 @@ export interface PeerView {
   readonly isOrphaned?: boolean
   /** The replica is known to lack commits that this read must see. */
   readonly isLagging?: boolean
-  /** This node's reads take much longer there than at other copies (slow-servers.ts). */
+  /** This node's reads take much longer there than at other copies. */
   readonly isSlowed?: boolean
+  /** Why this node's reads avoid the copy; absent if they do not. */
+  readonly trouble?: Trouble | undefined
   /**
    * False for a copy that cannot tell which writes it has, as at a node of version 0.2. Absent: it
    * can, or nobody asks.
@@ -191,6 +200,8 @@ export interface Explanation {
   readonly strategy: string
   /** One sentence for people: "Local CPU 85% exceeds threshold 80%". */
   readonly reason: string
+  /** Whether the query leaves because this node is overloaded, or its copy unfit. */
+  readonly isShortage: boolean
   /** The failover chain, then by score, then by name. */
   readonly candidates: readonly CandidateExplanation[]
   /** The estimates by PeerId; present with `candidates` where they order the copies. */

@@ -1,7 +1,7 @@
 /** Says why a read that may move runs at the local copy or at the primary (stay-reasons.ts). */
 import { namesPlace } from '../../../sql/hints.ts'
 import type { Situation } from './choice.ts'
-import { canRelieve } from './load-sharing.ts'
+import { canRelieve } from './pressure.ts'
 import type { StayReason } from './stay-reasons.ts'
 import type { CopyView } from './types.ts'
 
@@ -12,9 +12,9 @@ export function whyStays(copy: CopyView, situation: Situation): StayReason | nul
   if (request.access === 'write' || request.forwarded) return null
   if (!isLocal && copy.role !== 'primary') return null
   if (namesPlace(request.hints)) return 'hint'
-  const isSlow = (local.comparison?.forwardedRatio ?? 0) > 0
-  if (isLocal && !local.overloaded && !local.strain && !isSlow) return 'has-room'
-  if (isLocal && request.costMs === 0 && !isSlow) return 'cheap'
+  const isUnwell = local.trouble !== undefined
+  if (isLocal && !local.overloaded && !local.strain && !isUnwell) return 'has-room'
+  if (isLocal && request.costMs === 0 && !isUnwell) return 'cheap'
   const others = situation.peers().filter((peer) => peer !== copy)
   const lags = ({ peerId }: CopyView): boolean =>
     isBehind?.(peerId) === true || (measured?.lagWaitMsAt(peerId) ?? 0) > options.tieMs

@@ -1,6 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import { AlertSignals } from '../../../../src/monitoring/alerts/signals.ts'
-import { findObstacle } from '../../../../src/queries/routing/core/local-obstacle.ts'
+import {
+  findObstacle,
+  OBSTACLES,
+  type Obstacle,
+} from '../../../../src/queries/routing/core/obstacles.ts'
 import type { LocalView, RouteRequest } from '../../../../src/queries/routing/core/types.ts'
 import { inspected } from './inspected.ts'
 
@@ -63,21 +67,20 @@ describe('AlertSignals', () => {
     ['read', { preferRemote: true }, {}, 0],
     ['read', {}, { role: null }, 0],
     ['read', {}, { overloaded: true }, 100],
-    ['read', {}, { inFlight: 9 }, 100],
+    ['read', {}, { trouble: { code: 'damaged' } }, 100],
     ['read', {}, { ready: false }, 100],
     ['read', {}, { isOrphaned: true }, 100],
-    ['read', {}, { comparison: { forwardedRatio: 1, hereMs: 9, elsewhereMs: 1 } }, 100],
+    ['read', {}, { trouble: { code: 'slow' } }, 100],
   ])('rates a %s with %j at a replica with %j as %i', (access, hints, local, forwardRate) => {
     const none = { pinnedTo: null, stickTo: null, zone: null, labels: null, maxStalenessMs: null }
-    const replica = { role: 'replica', ready: true, lagMs: 5, inFlight: 0, inFlightMax: 9 }
-    const { reason = '' } =
-      findObstacle(
-        { database: 'users', access, hints: { ...none, ...hints } } as RouteRequest,
-        { ...replica, ...local } as LocalView,
-      ) ?? {}
-    expect(reason).not.toBe('')
+    const replica = { role: 'replica', ready: true, lagMs: 5, inFlight: 0 }
+    const { code } = findObstacle(
+      { database: 'users', access, hints: { ...none, ...hints } } as RouteRequest,
+      { ...replica, ...local } as LocalView,
+    ) as Obstacle
+    const { isShortage } = OBSTACLES[code]
     const { query, read } = signals()
-    for (let i = 0; i < 20; i++) query({ decision: 'forward', reason })
+    for (let i = 0; i < 20; i++) query({ decision: 'forward', ...(isShortage && { isShortage }) })
     expect(read()).toMatchObject({ forwardRate })
   })
 

@@ -69,7 +69,13 @@ function setUp() {
       }
     }
   }
-  return { clock, admission, execute, run, reported: () => admission.services.expected(0)['d'] }
+  return {
+    clock,
+    admission,
+    execute,
+    run,
+    reported: () => admission.services.expected(clock.nowMs(), 0)['d'],
+  }
 }
 
 describe('the service times of a database', () => {
@@ -95,51 +101,18 @@ describe('the service times of a database', () => {
     ['writes', { access: 'write' }],
     ['reads within transactions', { transaction: { id: '00'.repeat(16), step: 'statement' } }],
   ])('exclude %s, which may wait for locks', async (_what, request) => {
-    const { run, reported, execute, admission, clock } = setUp()
+    const { run, reported } = setUp()
     await run({ answersMs: 150 }, request)
     expect(reported()).toBeUndefined()
     await run({ answersMs: 2 })
-    // Nor do those that hang make it slow.
-    for (let i = 0; i < 12; i++) void execute({ answersMs: Infinity }, request)
-    clock.advance(29_000)
     expect(reported()).toBeCloseTo(2, 5)
-    expect(
-      admission.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }]).forwardedRatio,
-    ).toBe(0)
-  })
-
-  it('grow while reads hang before their header or first rows', async () => {
-    for (const hangs of [{ answersMs: Infinity }, { answersMs: 0, pullsMs: [Infinity] }]) {
-      const { run, execute, admission, clock, reported } = setUp()
-      await run({ answersMs: 2 })
-      const hang = async (): Promise<void> => {
-        void execute(hangs).then(({ batches }) => batches[Symbol.asyncIterator]().next())
-        await settle(5)
-      }
-      for (let i = 0; i < 12; i++) await hang()
-      clock.advance(29_000)
-      expect(reported()).toBeCloseTo(29_000, 5)
-      // All leave but for one, which is to see whether it goes better.
-      expect(
-        admission.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }])
-          .forwardedRatio,
-      ).toBe(0)
-      await hang()
-      expect(
-        admission.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }])
-          .forwardedRatio,
-      ).toBe(1)
-    }
   })
 
   it('do not depend on readers that never start', async () => {
-    const { run, execute, admission, clock, reported } = setUp()
+    const { run, execute, clock, reported } = setUp()
     await run({ answersMs: 2 })
     for (let i = 0; i < 20; i++) await execute({ answersMs: 2 })
     clock.advance(29_000)
     expect(reported()).toBeCloseTo(2, 5)
-    expect(
-      admission.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }]).forwardedRatio,
-    ).toBe(0)
   })
 })

@@ -15,7 +15,7 @@ function open() {
     leavesQueue: () => false,
     review: ask,
   }
-  const readTimes = { slownessOf: () => (mesh.isSlow ? ({} as never) : null) }
+  const readTimes = { troubleAt: () => (mesh.isSlow ? ({ code: 'slow' } as const) : undefined) }
   const review = new DatabaseReview(owner as never, { splitOf, openSessions, readTimes }, clock)
   /** Returns a function that says whether the session's next read leaves the replica. */
   const session = () => {

@@ -65,9 +65,8 @@ function setUp(hedging: Partial<HedgingOptions> = {}) {
     onDelivered: (peerId, traffic) => {
       delivered.push({ peerId, ...traffic })
     },
-    onDispatch: (peerId, { database, access }) => {
+    onDispatch: (peerId) => {
       asked.push(peerId)
-      reported.push({ peerId, database, access })
     },
     onOutcome: (peerId, { outcome, firstRowMs, ...attempt }) => {
       outcomes.push(`${peerId} ${outcome} ${firstRowMs}`)
@@ -414,7 +413,7 @@ describe('feedback of an attempt', () => {
     expect(outcomes).toEqual(['a answered 0'])
   })
 
-  it('names the database and the access', async () => {
+  it('names the database', async () => {
     const { reported, along, at } = setUp()
     const first = along({ chain: ['a'] })
     await settle()
@@ -425,10 +424,8 @@ describe('feedback of an attempt', () => {
     at('b').answers()
     await second
     expect(reported).toEqual([
-      { peerId: 'a', database: 'd', access: 'read' },
-      { peerId: 'a', database: 'd', access: 'read', outcome: 'answered', hasResult: false },
-      { peerId: 'b', database: 'users', access: 'write' },
-      { peerId: 'b', database: 'users', access: 'write', outcome: 'answered', hasResult: true },
+      { peerId: 'a', database: 'd', outcome: 'answered' },
+      { peerId: 'b', database: 'users', outcome: 'answered' },
     ])
   })
 })

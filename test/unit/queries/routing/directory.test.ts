@@ -9,7 +9,7 @@ import type { Membership } from '../../../../src/mesh/membership/core/membership
 import type { MemberState } from '../../../../src/mesh/membership/core/types.ts'
 import { NameRegistry } from '../../../../src/mesh/membership/core/members/names.ts'
 import { createRandom } from '../../../../src/base/core/random.ts'
-import { ServiceWatch } from '../../../../src/queries/routing/service-times.ts'
+import { ServiceTimes } from '../../../../src/mesh/load/core/service-times.ts'
 import { MemberViews } from '../../../../src/mesh/member-views.ts'
 import { DatabaseViews } from '../../../../src/databases/database-views.ts'
 import { PeerHealth } from '../../../../src/mesh/latency/peer-health.ts'
@@ -124,7 +124,7 @@ function setUp({
       waitingTotal: 0,
       limit: 10,
       queueRatio: 0,
-      services: new ServiceWatch(clock),
+      services: new ServiceTimes(),
     },
     inFlightTo: () => 0,
     feedback: () => null,

@@ -40,7 +40,6 @@ const healthy: LocalView = {
   cpuPercent: 10,
   memoryPercent: 20,
   inFlight: 0,
-  inFlightMax: 64,
   excessRatio: 0,
   lagMs: 0,
 }

@@ -206,28 +206,4 @@ describe('a host that is short of CPU', () => {
     )
     expect(placed).toEqual(['local-overloaded', 'a,b'])
   })
-
-  it.each([
-    { cpuWaitMs: 20, isInDrill: false, placed: 'local-overloaded' },
-    { cpuWaitMs: 20, isInDrill: true, placed: 'a,b' },
-    { cpuWaitMs: 0, isInDrill: false, placed: 'a,b' },
-  ])('keeps a read that forwarding has proved to delay: %o', ({ placed, ...host }) => {
-    const local = { ...replica, ...hot, excessRatio: 1, ...host }
-    const { place, readTimes } = open({ counts: [0, 0], local })
-    const answer = (peerId: string, durationMs: number, times: number) => {
-      for (let count = 0; count < times; count++)
-        readTimes.handleEnd({
-          database: 'db',
-          peerId,
-          sql: 'SELECT 1',
-          isRead: true,
-          durationMs,
-          running: 1,
-        })
-    }
-    answer('self', 10, 200)
-    answer('a', 90, 12)
-    answer('b', 90, 4)
-    expect(place().replace('b,a', 'a,b')).toBe(placed)
-  })
 })

@@ -134,14 +134,14 @@ describe('an explained decision', () => {
     const peers = [
       peer('a'),
       peer('b', { isLagging: true, lagMs: null }),
-      peer('c', { isSlowed: true }),
+      peer('c', { isSlowed: true, trouble: { code: 'slow' } }),
     ]
     expect(verdicts({ peers }).slice(2)).toEqual([
       ['name-b', 'too-stale', 'It lacks commits that the read must see'],
-      ['name-c', 'slow', 'It has answered recent reads slowly'],
+      ['name-c', 'slow', 'It answers slowly'],
     ])
     expect(verdicts({ peers, local: { role: null } }).join()).toMatch(
-      /Number 2.*reads slowly.*Number 3.*lacks commits/,
+      /Number 2.*answers slowly.*Number 3.*lacks commits/,
     )
   })
 

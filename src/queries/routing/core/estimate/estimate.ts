@@ -9,12 +9,11 @@
  * time with that many statements, and not by its CPU.
  */
 import type { Situation } from '../choice.ts'
-import { hasPrices } from '../prices.ts'
 import { nearest } from '../strategies/nearest.ts'
 import type { AnswerEstimate, CopyView } from '../types.ts'
 import type { Measured } from './measured.ts'
-import type { Pace } from './pace-fit.ts'
-import { WORTH_FORWARDING_MS } from '../read-costs.ts'
+import type { Pace } from '../record/pace-fit.ts'
+import { WORTH_FORWARDING_MS } from '../record/statement-times.ts'
 
 export interface Estimated extends AnswerEstimate {
   readonly copy: CopyView
@@ -23,14 +22,17 @@ export interface Estimated extends AnswerEstimate {
 /** BEGIN and COMMIT travel to the copy too, but ask no question. */
 const TRANSACTION_ENDS = 2
 
-/** Returns null for writes, and where a hint, a price or another strategy chooses the copy. */
-export function measuredOf(situation: Situation): Measured | null {
-  const { request, local, peers, strategy, measured } = situation
-  const { localOnly, pinnedTo, stickTo } = request.hints
-  const isFree = request.access === 'read' && !localOnly && (pinnedTo ?? stickTo) === null
-  // A program's own strategy may have the default's name.
-  if (measured === undefined || !isFree || strategy !== nearest) return null
-  return hasPrices(local, peers()) ? null : measured
+/** Returns null for writes, and where a hint leaves no choice. */
+export function measuredOf({ request, measured }: Situation): Measured | null {
+  const { localOnly, pinnedTo } = request.hints
+  const isFree = request.access === 'read' && !localOnly && pinnedTo === null
+  return isFree ? (measured ?? null) : null
+}
+
+/** Whether the estimates alone choose the copy, and not a session or another strategy. */
+export function choosesByEstimate(situation: Situation): boolean {
+  const { request, strategy } = situation
+  return strategy === nearest && request.hints.stickTo === null && measuredOf(situation) !== null
 }
 
 /** For a transaction, the terms are those of one of its statements. */

@@ -1,7 +1,6 @@
 /** The figures from which estimates are made (estimate.ts). */
-import type { StarvedTimes } from '../starvation.ts'
 import type { PeerView } from '../types.ts'
-import type { Pace } from './pace-fit.ts'
+import type { Pace } from '../record/pace-fit.ts'
 
 /** The statements of this node's clients at one copy. */
 export interface NodeStatements {
@@ -32,6 +31,4 @@ export interface Measured {
   readonly lagWaitMsAt: (peerId: string) => number
   /** The number of local cores if statements occupy them all; otherwise null. */
   readonly fullCores: number | null
-  /** Set while the node is starved, and forwarding is slow for that. */
-  readonly starved?: StarvedTimes | null
 }

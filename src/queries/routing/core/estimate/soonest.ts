@@ -7,13 +7,14 @@ import type { Situation } from '../choice.ts'
 import type { RoutingOptions } from '../options.ts'
 import { rankByScore } from '../strategies/choices.ts'
 import { inFlightFigures } from '../strategies/figures.ts'
+import { nearest } from '../strategies/nearest.ts'
 import type { CopyView, PeerView } from '../types.ts'
 import { estimate, type Estimated } from './estimate.ts'
 import type { Measured } from './measured.ts'
-import { SHORT_READ_MS } from './paces.ts'
+import { SHORT_READ_MS } from '../record/statement-times.ts'
 
 /** From this CPU use on, a statement waits for a core about as long as it runs. */
-export const BUSY_CPU_PERCENT = 50
+const BUSY_CPU_PERCENT = 50
 
 /** The times of short reads scatter so much that only this multiple shows a slower server. */
 const SLOWER_SERVER_RATIO = 2
@@ -73,6 +74,7 @@ function withinTie(all: readonly Estimated[], situation: Situation, measured: Me
     all.find(({ copy, totalMs }) => copy === local && totalMs <= limitMs) ??
     all.find(({ copy, queueMs }) => copy.peerId === request.hints.warmAt && queueMs <= best.totalMs)
   if (wanted !== undefined) return wanted
+  if (situation.strategy !== nearest) return best
   const primary = all.find(({ copy }) => copy.role === 'primary')
   if (primary !== undefined && keepsShortRead(primary, best, situation, measured)) return primary
   const replicas = all.filter(
@@ -81,28 +83,40 @@ function withinTie(all: readonly Estimated[], situation: Situation, measured: Me
       one.copy.role !== 'primary' &&
       (best !== primary || relieves(one, best, situation)),
   )
-  const leader = best === primary ? (replicas[0] ?? best) : best
+  const [leader = best] = replicas.sort((a, b) => withPenaltyMs(a) - withPenaltyMs(b))
   const tied = replicas.filter(
-    ({ totalMs }) => totalMs <= leader.totalMs + tieMsOf(leader, options),
+    (one) => withPenaltyMs(one) <= withPenaltyMs(leader) + tieMsOf(leader, options),
   )
-  if (tied.length <= 1) return tied[0] ?? best
+  if (tied.length <= 1) return leader
   const peers = tied.map(({ copy }) => copy as PeerView)
   const statements = inFlightFigures(peers, options)
   for (const [at, { peerId }] of peers.entries()) {
     const { count, connecting } = measured.statementsAt(peerId)
-    statements[at] = (statements[at] as number) + count + connecting
+    const one = tied[at] as Estimated
+    const penalty = Math.round(withPenaltyMs(one) / one.totalMs) - 1
+    statements[at] = (statements[at] as number) + count + connecting + penalty
   }
   const context = { options, random, nowMs, site: local.site, places: 1 }
   return tied[rankByScore(peers, statements, context).order[0] as number] as Estimated
 }
 
+/**
+ * Adds what a peer's refusals and broken queries count for (../feedback/response-time.ts). That
+ * sends reads to other replicas, but never keeps them at the primary or at an overloaded node.
+ */
+function withPenaltyMs({ copy, totalMs }: Estimated): number {
+  return totalMs + ('feedback' in copy ? (copy.feedback?.penaltyMs ?? 0) : 0)
+}
+
 /** Whether a replica may take a read that the primary would answer sooner. */
 function relieves(replica: Estimated, primary: Estimated, situation: Situation): boolean {
   const { request, options } = situation
-  let laterMs = replica.totalMs - primary.totalMs
+  let laterMs = replica.totalMs - withPenaltyMs(primary)
   // `prefer-remote` is the way to ask for a replica whatever it has to wait for.
   if (request.hints.preferRemote) laterMs -= replica.questionMs + replica.lagMs
-  if (request.costMs === 0 && replica.serviceMs < SLOWER_SERVER_RATIO * primary.serviceMs)
+  // The primary cannot take all reads of a sick copy as well, so a little scatter must not decide.
+  const isSpared = request.costMs === 0 || situation.hasTrouble === true
+  if (isSpared && replica.serviceMs < SLOWER_SERVER_RATIO * primary.serviceMs)
     laterMs -= Math.max(0, replica.serviceMs - primary.serviceMs)
   const tieMs = tieMsOf(primary, options)
   if (replica.distanceMs - primary.distanceMs > tieMs) return false

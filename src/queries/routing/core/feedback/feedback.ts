@@ -106,6 +106,7 @@ export class FeedbackBook {
     if (peer === undefined || peer.isGone) return null
     return {
       peakEwmaMs: peer.responseTime.estimateMs(nowMs),
+      penaltyMs: peer.responseTime.penaltyMs(nowMs),
       probe: this.#probes.probe(nowMs, peerId),
       ejectedForMs: Math.max(0, peer.ejectedUntilMs - nowMs),
       warmth: this.#warmth(nowMs, peer),

@@ -36,6 +36,11 @@ export class ResponseTime {
     return this.#estimateMs === null ? null : this.#estimateMs * this.#share(nowMs)
   }
 
+  /** The part of the estimate that comes from refusals, breaks and cancelled queries. */
+  penaltyMs(nowMs: number): number {
+    return Math.max(0, (this.#estimateMs ?? 0) - (this.#answeredMs ?? 0)) * this.#share(nowMs)
+  }
+
   recordAnswer(nowMs: number, durationMs: number): void {
     const old = this.#share(nowMs)
     this.#answeredMs = peakAverage(this.#answeredMs, durationMs, old)

@@ -86,7 +86,7 @@ function findCheaper(
   usual: PeerView | undefined,
   costAt: (copy: CopyView) => number,
 ): { readonly cheaper: PeerView | undefined; readonly full: PeerView | undefined } {
-  const { fresh, overloaded } = tiers(peers(), eligibilityOf(request, local, options))
+  const { fresh, overloaded } = tiers(peers(), eligibilityOf(request, options))
   const latencyOf = (peer: PeerView): number => measuredLatencyMs(peer) ?? Infinity
   const nearestMs = usual === undefined ? 0 : Math.min(...fresh.map(latencyOf))
   const relieved = {

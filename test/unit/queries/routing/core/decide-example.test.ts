@@ -27,7 +27,6 @@ it('an overloaded node sends a read to the nearest healthy copy, not to a nearer
       cpuPercent: 95,
       memoryPercent: 20,
       inFlight: 0,
-      inFlightMax: 64,
       excessRatio: 0.75,
       lagMs: 0,
     },

@@ -32,7 +32,6 @@ const idle: LocalView = {
   cpuPercent: 10,
   memoryPercent: 20,
   inFlight: 0,
-  inFlightMax: 64,
   excessRatio: 0,
   lagMs: 0,
 }
@@ -44,7 +43,7 @@ const overloaded: LocalView = {
   excessRatio: 1,
 }
 const absent: LocalView = { ...idle, role: null, ready: false }
-const full: LocalView = { ...idle, inFlight: 64 }
+const unready: LocalView = { ...idle, ready: false }
 const draining: LocalView = { ...idle, draining: true }
 
 function ask(
@@ -94,7 +93,6 @@ describe('a read at its entry node', () => {
       'forward near',
     ],
     ['runs elsewhere while this node drains', draining, [near], 'forward near'],
-    ['runs elsewhere at the limit of queries', full, [near], 'forward near'],
     [
       'has peers with old load figures behind the others',
       overloaded,
@@ -122,7 +120,7 @@ describe('a read at its entry node', () => {
     ['goes to a degraded peer when it cannot run here', absent, [degraded], 'forward degraded'],
     [
       'goes to a suspect peer when it cannot run here',
-      full,
+      unready,
       [{ ...degraded, state: 'suspect' }],
       'forward degraded',
     ],
@@ -176,8 +174,7 @@ describe('a read at its entry node', () => {
       [{ ...near, state: 'failed', status: 'unhealthy' }],
       'refuse ERR_NO_HEALTHY_PEER',
     ],
-    ['goes to an overloaded peer at the limit of queries', full, [loaded], 'forward loaded'],
-    ['is refused at the limit of queries with nobody to help', full, [], 'refuse ERR_OVERLOADED'],
+    ['goes to an overloaded peer without a ready copy', unready, [loaded], 'forward loaded'],
     ['finishes on a draining node with nobody to help', draining, [], 'local'],
     [
       'is refused while the only copy is not ready',
@@ -264,12 +261,6 @@ describe('a write at its entry node', () => {
       [near],
       'refuse ERR_NO_PRIMARY',
     ],
-    [
-      'is refused at the limit of queries of the primary',
-      { ...primary, inFlight: 64 },
-      [near],
-      'refuse ERR_OVERLOADED',
-    ],
     ['finishes on a draining primary', { ...primary, draining: true }, [near], 'local'],
     ['is refused when nobody has the database', absent, [], 'refuse ERR_DATABASE_UNKNOWN'],
   ])('%s', (_, local, peers, expected) => {
@@ -288,19 +279,11 @@ describe('a forwarded query runs or is refused', () => {
       { ...read, lastResort: true },
       'local-overloaded',
     ],
-    [
-      'read, at the limit, even as a last resort',
-      full,
-      { ...read, lastResort: true },
-      'refuse ERR_OVERLOADED',
-    ],
-    ['read, at the limit', full, read, 'refuse ERR_OVERLOADED'],
     ['read, draining', draining, read, 'refuse ERR_DRAINING'],
     ['read, not served', absent, read, 'refuse ERR_NOT_SERVING'],
     ['read, not ready', { ...idle, ready: false }, read, 'refuse ERR_NOT_SERVING'],
     ['write, primary', primary, write, 'local'],
     ['write, overloaded primary', { ...primary, overloaded: true }, write, 'local'],
-    ['write, primary at the limit', { ...primary, inFlight: 64 }, write, 'refuse ERR_OVERLOADED'],
     ['write, primary not ready', { ...primary, ready: false }, write, 'refuse ERR_NOT_SERVING'],
     ['write, replica', idle, write, 'refuse ERR_NOT_PRIMARY'],
     ['write, not served', absent, write, 'refuse ERR_NOT_SERVING'],
@@ -314,7 +297,6 @@ describe('explanation', () => {
     ['local', ask(idle), 'Local node is below its thresholds'],
     ['forward', ask(overloaded, [near]), 'Local CPU 85% exceeds threshold 80%'],
     ['forward, not served', ask(absent, [near]), 'Local node does not serve users'],
-    ['forward, full', ask(full, [near]), 'Local node runs 64 queries, and its limit is 64'],
     [
       'forward, write',
       ask(idle, [{ ...near, role: 'primary' }], { request: write }),
@@ -502,184 +484,71 @@ describe('overload is shared', () => {
 
   it('never where the query cannot run here', () => {
     expect(forwardedOf({ ...absent, excessRatio: 0 })).toBe(1_000)
-    expect(forwardedOf({ ...full, overloaded: true, excessRatio: 0 })).toBe(1_000)
+    expect(forwardedOf({ ...unready, overloaded: true, excessRatio: 0 })).toBe(1_000)
   })
 })
 
-describe('a node that is slower than the others', () => {
-  const slow: LocalView = {
-    ...idle,
-    comparison: { hereMs: 800, elsewhereMs: 50, elsewhereName: 'fast1', forwardedRatio: 1 },
-  }
-  const slowPeer = peerView({ peerId: 'slow', latencyMs: 0.5, serviceMs: 700 })
+describe('a copy in trouble', () => {
+  const slow: LocalView = { ...idle, trouble: { code: 'slow', hereMs: 800, elsewhereMs: 50 } }
+  const damaged: LocalView = { ...idle, trouble: { code: 'damaged', error: 'error XX001' } }
+  const slowPeer = peerView({ peerId: 'slow', isSlowed: true, trouble: { code: 'slow' } })
+  const sickPeer = peerView({ peerId: 'sick', latencyMs: 0.5, trouble: { code: 'overdue' } })
 
-  function share(forwardedRatio: number): LocalView {
-    return {
-      ...slow,
-      comparison: { hereMs: 800, elsewhereMs: 50, elsewhereName: 'fast1', forwardedRatio },
-    }
-  }
-
-  it('forwards its reads to faster nodes, and explains the difference', () => {
-    expect(ask(slow, [slowPeer, far, near], { explain: true })).toMatchObject({
-      kind: 'forward',
+  it('loses its reads to healthy peers, and the reason names the trouble', () => {
+    expect(ask(slow, [slowPeer, far, near, sickPeer])).toMatchObject({
       chain: ['near', 'far'],
-      lastResort: null,
       explanation: {
-        reason: 'A query takes 800 ms here, 16 × as long as at fast1',
-        share: { forwardedRatio: 1, isKept: false },
+        reason: 'Local copy of users answers slowly (800ms, against 50ms elsewhere)',
+        isShortage: true,
       },
     })
-    expect(verdicts(ask(slow, [slowPeer, near], { explain: true }))).toEqual({
+    expect(ask(damaged, [near]).explanation.reason).toBe(
+      'Local copy of users is damaged (error XX001)',
+    )
+    expect(verdicts(ask(slow, [slowPeer, sickPeer, near], { explain: true }))).toEqual({
       slow: 'slow',
+      sick: 'unhealthy',
       near: 'chosen',
     })
   })
 
-  it('runs the remaining share without a warning', () => {
-    expect(ask(share(0.3), [near], { random: () => 0.3 })).toMatchObject({
-      kind: 'local',
-      explanation: {
-        reason:
-          'A query takes 800 ms here, 16 × as long as at fast1; 30% of the reads go to peers, and this one stays here',
-      },
-    })
-    expect(outcome(ask(share(0.3), [near], { random: () => 0.29 }))).toBe('forward near')
-    expect(outcome(ask(share(0), [near]))).toBe('local')
-  })
-
-  it('keeps all reads where nobody healthy is faster', () => {
-    for (const peers of [[], [slowPeer], [degraded], [loaded]])
-      expect(outcome(ask(slow, peers))).toBe('local')
-  })
-
-  it('keeps writes, forwarded queries and those with local hints', () => {
-    expect(outcome(ask({ ...slow, role: 'primary' }, [near], { request: write }))).toBe('local')
-    expect(outcome(ask(slow, [near], { request: { ...read, forwarded: true } }))).toBe('local')
-    expect(
-      outcome(ask(slow, [near], { request: { ...read, hints: { ...NO_HINTS, localOnly: true } } })),
-    ).toBe('local')
-  })
-
-  it('forwards the larger share when it is also overloaded', () => {
-    const both = { ...share(0.9), overloaded: true, excessRatio: 0 }
-    expect(outcome(ask(both, [near], { random: () => 0.89 }))).toBe('forward near')
-    expect(outcome(ask(both, [near], { random: () => 0.9 }))).toBe('local-overloaded')
-    expect(
-      outcome(
-        ask({ ...share(0), overloaded: true, excessRatio: 0 }, [near], { random: () => 0.49 }),
-      ),
-    ).toBe('forward near')
-  })
-
-  it('is the last choice of other nodes', () => {
-    const gateway: LocalView = {
-      ...absent,
-      comparison: { hereMs: null, elsewhereMs: 50, elsewhereName: 'near', forwardedRatio: 0 },
+  it('gives way to any copy that answers if it is sick, but only to a healthy one if it is slow', () => {
+    for (const peer of [slowPeer, degraded, loaded]) {
+      expect(outcome(ask(slow, [peer]))).toBe('local')
+      expect(outcome(ask(damaged, [peer]))).toBe(`forward ${peer.peerId}`)
     }
-    expect(outcome(ask(gateway, [slowPeer, near]))).toBe('forward near slow')
-    expect(outcome(ask(gateway, [slowPeer]))).toBe('forward slow')
-    // Less than three times, or less than 50 ms more: nothing that counts.
-    expect(outcome(ask(gateway, [{ ...slowPeer, serviceMs: 149 }, far]))).toBe('forward slow far')
-    expect(
-      outcome(
-        ask(
-          {
-            ...gateway,
-            comparison: { hereMs: null, elsewhereMs: 1, elsewhereName: 'near', forwardedRatio: 0 },
-          },
-          [{ ...slowPeer, serviceMs: 49 }, far],
-        ),
-      ),
-    ).toBe('forward slow far')
-  })
-})
-
-describe('copies when all are overloaded', () => {
-  const queueing: LocalView = {
-    ...overloaded,
-    inFlight: 60,
-    comparison: { hereMs: 1_000, elsewhereMs: 300, elsewhereName: 'x', forwardedRatio: 0 },
-  }
-  const busy = peerView({
-    peerId: 'busy',
-    overloaded: true,
-    status: 'degraded',
-    latencyMs: 1,
-    serviceMs: 499,
-    inFlightThere: 40,
+    expect(ask(damaged, [loaded])).toMatchObject({ isRelief: true, ifNobody: 'local' })
+    expect(outcome(ask(damaged, [sickPeer]))).toBe('local')
   })
 
-  it('take queries of one that is twice as slow', () => {
-    expect(ask(queueing, [busy])).toMatchObject({
-      kind: 'forward',
-      chain: ['busy'],
-      isRelief: true,
-      explanation: {
-        reason:
-          'Local CPU 85% exceeds threshold 80%; busy is overloaded too, but needs 499 ms for a query that takes 1000 ms here',
-      },
-    })
-    expect(outcome(ask(queueing, [{ ...busy, serviceMs: 500 }]))).toBe('local-overloaded')
-  })
-
-  it('take queries of one with twice as many queries', () => {
-    const emptier = { ...busy, serviceMs: 900, inFlightThere: 29 }
-    expect(outcome(ask(queueing, [emptier]))).toBe('forward busy')
-    expect(outcome(ask(queueing, [{ ...emptier, inFlightThere: 30 }]))).toBe('local-overloaded')
-    // Sent since its last report.
-    expect(outcome(ask(queueing, [{ ...emptier, inFlightFromHere: 30 }]))).toBe('local-overloaded')
-    expect(outcome(ask(queueing, [{ ...emptier, serviceMs: 1_100, inFlightThere: 0 }]))).toBe(
-      'local-overloaded',
+  it('keeps writes, and reads with the hint local-only', () => {
+    const localOnly = { ...read, hints: { ...NO_HINTS, localOnly: true } }
+    for (const local of [slow, damaged]) {
+      expect(outcome(ask({ ...local, role: 'primary' }, [near], { request: write }))).toBe('local')
+      expect(outcome(ask(local, [near], { request: localOnly }))).toBe('local')
+    }
+    expect(outcome(ask(absent, [{ ...sickPeer, role: 'primary' }], { request: write }))).toBe(
+      'forward sick',
     )
   })
 
-  it('do not get more queries than the sender has', () => {
-    expect(outcome(ask(queueing, [{ ...busy, serviceMs: 100, inFlightFromHere: 59 }]))).toBe(
-      'forward busy',
+  it("refuses a peer's read while it is frozen, unless that has no other copy", () => {
+    const frozen: LocalView = { ...idle, trouble: { code: 'frozen' } }
+    const forwarded = { ...read, forwarded: true }
+    expect(outcome(ask(frozen, [], { request: forwarded }))).toBe('refuse ERR_OVERLOADED')
+    expect(outcome(ask(frozen, [], { request: { ...forwarded, lastResort: true } }))).toBe('local')
+  })
+
+  it('keeps no share of its reads when it is also overloaded', () => {
+    const both = { ...slow, overloaded: true, excessRatio: 0 }
+    expect(outcome(ask(both, [near], { random: () => 0.99 }))).toBe('forward near')
+  })
+
+  it('is the last choice of other nodes, except for its trial', () => {
+    expect(outcome(ask(absent, [sickPeer, loaded, slowPeer, far]))).toBe(
+      'forward far slow loaded sick',
     )
-    expect(outcome(ask(queueing, [{ ...busy, serviceMs: 100, inFlightFromHere: 60 }]))).toBe(
-      'local-overloaded',
-    )
-  })
-
-  it('take queries as soon as their load has fallen, up to as many as the sender has', () => {
-    const calm = { ...busy, isCalm: true, serviceMs: 5_000, inFlightThere: 0 }
-    expect(ask(queueing, [calm])).toMatchObject({
-      kind: 'forward',
-      explanation: {
-        reason:
-          'Local CPU 85% exceeds threshold 80%; busy was overloaded too, but its load has fallen',
-      },
-    })
-    expect(outcome(ask(queueing, [{ ...calm, isCalm: false }]))).toBe('local-overloaded')
-    expect(outcome(ask(queueing, [{ ...calm, inFlightFromHere: 60 }]))).toBe('local-overloaded')
-  })
-
-  it('keep their queries while times are unknown', () => {
-    expect(outcome(ask(queueing, [{ ...busy, serviceMs: null }]))).toBe('local-overloaded')
-    expect(outcome(ask(overloaded, [busy]))).toBe('local-overloaded')
-  })
-
-  it('are not used by a node that is only slow', () => {
-    expect(
-      outcome(
-        ask(
-          {
-            ...idle,
-            comparison: { hereMs: 1_000, elsewhereMs: 300, elsewhereName: 'x', forwardedRatio: 1 },
-          },
-          [busy],
-        ),
-      ),
-    ).toBe('local')
-    expect(ask(queueing, [near])).toMatchObject({ kind: 'forward', isRelief: false })
-    // Where it cannot run here that is the last resort and not a favour.
-    expect(ask(absent, [busy])).toMatchObject({
-      kind: 'forward',
-      isRelief: false,
-      lastResort: 'all-overloaded',
-    })
+    expect(outcome(ask(absent, [near, far], { trialAt: 'far' }))).toBe('forward far near')
   })
 })
 
@@ -726,7 +595,7 @@ describe('the last resort', () => {
       'all-ejected',
     ],
     ['elsewhere, all ejected', absent, [ejected], 'forward ejected', 'all-ejected'],
-    ['elsewhere, all overloaded', full, [loaded], 'forward loaded', 'all-overloaded'],
+    ['elsewhere, all overloaded', unready, [loaded], 'forward loaded', 'all-overloaded'],
     [
       'does not count who could not take it anyway',
       absent,
@@ -771,13 +640,6 @@ describe('hints', () => {
       absent,
       [near],
       'refuse ERR_NOT_SERVING',
-    ],
-    [
-      'localOnly is refused at the limit',
-      { localOnly: true },
-      full,
-      [near],
-      'refuse ERR_OVERLOADED',
     ],
     ['localOnly finishes on a draining node', { localOnly: true }, draining, [near], 'local'],
     [
@@ -915,7 +777,7 @@ describe('hints', () => {
     [
       'pinnedTo here is refused when it cannot run here',
       { pinnedTo: 'self' },
-      full,
+      unready,
       [near],
       'refuse ERR_OVERLOADED',
     ],

@@ -24,7 +24,6 @@ const foreseeing: LocalView = {
   cpuPercent: 30,
   memoryPercent: 20,
   inFlight: 0,
-  inFlightMax: 64,
   excessRatio: 0,
   lagMs: null,
   expectedOverload: busy,

@@ -34,6 +34,7 @@ describe('response time', () => {
     learnt.handleAppeared(0, 'a')
     expect(learnt.feedback(0, 'a')).toEqual({
       peakEwmaMs: null,
+      penaltyMs: 0,
       probe: null,
       ejectedForMs: 0,
       warmth: 0.1,

@@ -1,8 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import {
-  excessRatio,
-  forwardedRatio,
-} from '../../../../../src/queries/routing/core/load-sharing.ts'
+import { excessRatio, forwardedRatio } from '../../../../../src/queries/routing/core/pressure.ts'
 
 describe('excess', () => {
   const thresholds = { cpuPercent: 80, memoryPercent: 90 }

@@ -1,5 +1,5 @@
 /**
- * How an overloaded node shares its reads with the other copies.
+ * The share of its reads that an overloaded node sends to the other copies.
  *
  * It gives away a share that grows with its excess over the threshold. Sending all reads at once
  * would move the overload to the peers, which would send it back, and the mesh would oscillate. A
@@ -12,7 +12,7 @@
  * 85 % and all from 90 %.
  */
 import type { RoutingOptions } from './options.ts'
-import type { LocalView, PeerView } from './types.ts'
+import type { LocalView, ObstacleCode, PeerView } from './types.ts'
 
 export interface LoadLevels {
   readonly cpuPercent: number
@@ -43,34 +43,19 @@ export function forwardedRatio(
   return shareMin + (1 - shareMin) * Math.min(1, Math.max(0, excess) / shareFullAt)
 }
 
-/**
- * True if an overloaded peer would finish a query much sooner than this overloaded node. Such peers
- * count as healthy, or a node that all clients ask would work off its queue alone. The default
- * strategy goes by its estimates instead.
- *
- * "Much sooner" means `reliefRatio` times shorter by the reported service times, or as many times
- * fewer queries: reported times are old, and the engine may be idle by now. Queries in flight count
- * from their dispatch, so that a peer with a short reported time never receives more queries than
- * run here.
- *
- * A peer that has calmed down still counts as overloaded for some seconds, and reports the times of
- * its overload. Such a peer is a relief as soon as it has fewer queries than this node.
- */
-export function isRelief(
-  { serviceMs = null, latencyMs, inFlightThere, inFlightFromHere, isCalm }: PeerView,
-  { comparison, inFlight }: LocalView,
-  { reliefRatio }: RoutingOptions,
-): boolean {
-  const there = Math.max(inFlightThere, inFlightFromHere) + 1
-  if (there > inFlight) return false
-  if (isCalm === true) return true
-  const hereMs = comparison?.hereMs ?? null
-  if (hereMs === null || serviceMs === null) return false
-  const thereMs = serviceMs + (latencyMs ?? 0)
-  return thereMs <= hereMs && (reliefRatio * thereMs <= hereMs || reliefRatio * there <= inFlight)
+/** Returns the share of the reads that leaves for an obstacle; null if it is no matter of load. */
+export function shareThatLeaves(
+  code: ObstacleCode,
+  local: LocalView,
+  options: RoutingOptions,
+): number | null {
+  if (code !== 'overload' && code !== 'strain') return null
+  if (local.trouble !== undefined) return 1
+  const excess = code === 'strain' ? (local.strain?.excessRatio ?? 0) : local.excessRatio
+  return forwardedRatio(excess, options)
 }
 
 /** Whether a peer could take reads from an overloaded node. */
-export function canRelieve({ role, ready, status, overloaded }: PeerView): boolean {
-  return role !== null && ready && status === 'healthy' && !overloaded
+export function canRelieve({ role, ready, status, overloaded, trouble }: PeerView): boolean {
+  return role !== null && ready && status === 'healthy' && !overloaded && !trouble
 }

@@ -1,0 +1,177 @@
+/**
+ * Takes a session's read to another copy when its server keeps it waiting, or fails it by a fault of
+ * its own (queries/placement/rescues.ts).
+ *
+ * A standby cannot write, so its read is simply abandoned. At the primary any statement might write,
+ * so a read leaves only once the server has failed it, and so has undone it. To that end an overdue
+ * read is cancelled first, and the server's answer is held back meanwhile.
+ */
+import { background } from '../base/background.ts'
+import type { Database } from '../databases/database.ts'
+import { faultOfSqlState } from '../engines/copy-faults.ts'
+import type { ReportFields } from '../postgres-protocol/wire/server-messages.ts'
+import { faultAt, type Rescues, type WaitingRead } from '../queries/placement/rescues.ts'
+import type { Departure } from '../queries/routing/core/record/read-record.ts'
+import type { RouteQuestion } from '../queries/routing/router.ts'
+import { NO_BYTES } from './client-batches.ts'
+import type { Request } from './request.ts'
+import type { Routes } from './routing/routes.ts'
+import { endOfAnswer } from './failures/replica-answer.ts'
+
+const CANCELLED = '57014'
+/** A cancel arrives long before the primary has sent this much. */
+const HELD_BYTES_MAX = 16 << 20
+
+/** The session, as its rescue sees it. */
+export interface RescuedSession {
+  readonly routes: Routes
+  /** Returns the request that the server has, if the client has seen nothing of its answer. */
+  unanswered(): Request | null
+  /** Whether that request is at a replica, and any other copy may run it. */
+  isReadAtReplica(): boolean
+  /** Whether that request is a lone read, which could leave the primary after an error. */
+  isReadAtPrimary(): Promise<boolean>
+  /** Returns whether the session has left its connection. `error` is the server's. */
+  leave(error?: ReportFields): boolean
+  cancel(): void
+  /** Gives the client the server's bytes. With `isSpent`, a cancel may still hit the connection. */
+  pass(bytes: Buffer, isSpent: boolean): void
+  /** Ends the session after a bug. */
+  readonly fail: () => void
+}
+
+export class ReadRescue implements WaitingRead {
+  readonly #rescues: Rescues
+  readonly #routes: Routes
+  readonly #session: RescuedSession
+  sinceMs: number | null = null
+  isWatched = false
+  /** The primary's answer while the read may yet leave; otherwise null. */
+  held: Buffer | null = null
+  /** Set once the node has cancelled the read at the primary. */
+  #cancelledFor: Departure | null = null
+  #request: Request | null = null
+  #sentMs = 0
+
+  constructor(rescues: Rescues, session: RescuedSession) {
+    this.#rescues = rescues
+    this.#routes = session.routes
+    this.#session = session
+  }
+
+  get owner(): Database {
+    return this.#routes.owner
+  }
+
+  get peerId(): string {
+    return this.#routes.report?.executedBy.peerId ?? ''
+  }
+
+  get left(): Departure[] {
+    return this.#routes.left
+  }
+
+  /** Parsing a statement waits for its tables' locks too, so a request that runs none counts. */
+  texts(): readonly string[] | null {
+    const request = this.#request
+    const { run = null, named = null } = request?.texts ?? {}
+    const reads = (run?.length === 0 ? named : run)?.filter(
+      (sql) => request?.kindsOf([sql])?.some(({ effect }) => effect === 'read') !== false,
+    )
+    return reads?.length ? reads : null
+  }
+
+  question(): RouteQuestion {
+    return this.#routes.question()
+  }
+
+  handleSent(nowMs: number, request: Request): void {
+    this.sinceMs = this.#sentMs = nowMs
+    this.#request = request
+    if (!this.isWatched) this.#rescues.watch(this)
+  }
+
+  /** The server has answered everything. `code` is the SQLSTATE of its error. */
+  handleAnswered(clock: { nowMs(): number }, code: string | null): void {
+    const { left } = this.#routes
+    const fault = code === null ? null : this.#faultOf(code)
+    if (fault !== null) this.#rescues.handleStuck(this, fault)
+    else if (code === null && left.length > 0)
+      this.#rescues.handleAnswered(this, clock.nowMs() - this.#sentMs)
+    left.length = 0
+    this.sinceMs = this.#request = null
+  }
+
+  /** The session has no connection any more. */
+  handleDetached(): void {
+    this.sinceMs = this.held = this.#cancelledFor = null
+  }
+
+  onOverdue(departure: Departure): void {
+    const session = this.#session
+    const request = session.unanswered()
+    if (request === null || this.held !== null) return
+    if (session.isReadAtReplica()) {
+      if (!this.#leave(departure)) this.#rescues.handleStuck(this, departure)
+      return
+    }
+    const cancel = (isRead: boolean): void => {
+      if (!isRead || session.unanswered() !== request || this.held !== null) return
+      this.held = NO_BYTES
+      this.#cancelledFor = departure
+      session.cancel()
+    }
+    background(session.isReadAtPrimary().then(cancel), session.fail)
+  }
+
+  /** Takes the error with which a replica has failed the read. Returns whether the read has left. */
+  handleFault(error: ReportFields): boolean {
+    const fault = this.#session.isReadAtReplica() ? this.#faultOf(error['C']) : null
+    return fault !== null && this.#rescues.mayLeaveAfter(this, fault) && this.#leave(fault, error)
+  }
+
+  /** Takes bytes of the primary, of whose answer the client has none. Returns whether it keeps them. */
+  holds(chunk: Buffer): boolean {
+    if (this.held !== null) {
+      this.held = Buffer.concat([this.held, chunk])
+      if (this.#cancelledFor !== null) this.#awaitCancel(this.held, this.#cancelledFor)
+      return true
+    }
+    const error = endOfAnswer(chunk)
+    if (typeof error === 'boolean') return false
+    const fault = this.#faultOf(error['C'])
+    if (fault === null || !this.#rescues.mayLeaveAfter(this, fault)) return false
+    this.held = Buffer.from(chunk)
+    const request = this.#request
+    const decide = (isRead: boolean): void => {
+      if (this.held === null || this.#request !== request) return
+      if (!isRead || !this.#leave(fault, error)) this.#release()
+    }
+    background(this.#session.isReadAtPrimary().then(decide), this.#session.fail)
+    return true
+  }
+
+  #awaitCancel(held: Buffer, departure: Departure): void {
+    const end = endOfAnswer(held)
+    if (end === false && held.length < HELD_BYTES_MAX) return
+    const isCancelled = typeof end !== 'boolean' && end['C'] === CANCELLED
+    if (!isCancelled || !this.#leave(departure, end)) this.#release()
+  }
+
+  #release(): void {
+    const [held, isSpent] = [this.held as Buffer, this.#cancelledFor !== null]
+    this.held = this.#cancelledFor = null
+    this.#session.pass(held, isSpent)
+  }
+
+  #leave(departure: Departure, error?: ReportFields): boolean {
+    if (!this.#session.leave(error)) return false
+    this.#rescues.handleLeft(this, departure)
+    return true
+  }
+
+  #faultOf(sqlState: string | undefined): Departure | null {
+    const code = faultOfSqlState(sqlState)
+    return code && faultAt(this.peerId, code, sqlState)
+  }
+}

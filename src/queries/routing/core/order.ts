@@ -1,0 +1,142 @@
+/**
+ * Orders the copies that health has left for a query, and says why the first one is first.
+ *
+ * The estimates say whether a read stays after all, or goes to a copy in reserve. Among the peers
+ * that health prefers, the default strategy goes by the estimates too, and any other by its own rule.
+ */
+import { inOrder, type Tiers, type Wanted } from './candidates.ts'
+import { withFirst, type Situation } from './choice.ts'
+import { estimate, measuredOf } from './estimate/estimate.ts'
+import type { Measured } from './estimate/measured.ts'
+import { soonest, type Field, type Soonest } from './estimate/soonest.ts'
+import type { ObstacleRule } from './obstacles.ts'
+import { lowest } from './strategies/choices.ts'
+import { nearest } from './strategies/nearest.ts'
+import type { CopyView, PeerView } from './types.ts'
+
+export interface Contest extends Pick<ObstacleRule, 'wanted' | 'local'> {
+  readonly usable: Tiers
+  /** The peer of the session, or one that is due for a trial. It goes before all others. */
+  readonly first: PeerView | undefined
+  /** `first`, or else the peer that has the query's tables in memory. */
+  readonly warm: PeerView | undefined
+}
+
+export interface Ordered {
+  /** Empty if the read stays, or no peer can take it. */
+  readonly chain: readonly PeerView[]
+  /** A clause for the reason; empty if the choice needs none. */
+  readonly because: string
+}
+
+export function order(contest: Contest, situation: Situation): Ordered {
+  const { local, strategy, options } = situation
+  const places = 1 + options.failoverMax
+  const leading = (chain: readonly PeerView[], first: PeerView | undefined): readonly PeerView[] =>
+    (first === undefined ? chain : withFirst(first, chain)).slice(0, places)
+  const measured = measuredOf(situation)
+  if (measured === null)
+    return { chain: leading(byStrategy(contest, situation), contest.warm), because: '' }
+  const field = fieldOf(contest, situation, measured)
+  if (field.preferred.length === 0) return { chain: [], because: '' }
+  const found = soonest(field, situation, measured)
+  const because = describe(found, field, situation)
+  const { copy } = found.first
+  if (copy === local) return { chain: [], because }
+  // A program's own strategy may have the default's name.
+  if (strategy === nearest) {
+    const chain = leading(byEstimates(found, contest, situation, measured), contest.first)
+    return { chain, because: chain[0] === copy ? because : '' }
+  }
+  const isRelief = !bestTierOf(contest.usable, contest.wanted).includes(copy as PeerView)
+  const first = contest.warm ?? (isRelief ? (copy as PeerView) : undefined)
+  const chain = leading(byStrategy(contest, situation), first)
+  return { chain, because: isRelief && first === copy ? because : '' }
+}
+
+function byEstimates(
+  { first, others }: Soonest,
+  { usable, wanted }: Contest,
+  situation: Situation,
+  measured: Measured,
+): PeerView[] {
+  const chain = new Set([first, ...others].map(({ copy }) => copy))
+  chain.delete(situation.local)
+  for (const tier of inOrder(usable, wanted)) {
+    if (chain.size > situation.options.failoverMax) break
+    const rest = tier.flatMap((peer) =>
+      chain.has(peer) ? [] : estimate(peer, situation, measured),
+    )
+    for (const { copy } of rest.sort((a, b) => a.totalMs - b.totalMs)) chain.add(copy)
+  }
+  return [...chain] as PeerView[]
+}
+
+/**
+ * The strategy chooses in the best tier that has peers. Those of later tiers follow by score, so
+ * that they take no turn of its cursor.
+ */
+function byStrategy(
+  { usable, wanted }: Contest,
+  { nowMs, local: { site }, random, strategy, options }: Situation,
+): PeerView[] {
+  const chain: PeerView[] = []
+  for (const tier of inOrder(usable, wanted)) {
+    const places = 1 + options.failoverMax - chain.length
+    if (tier.length === 0 || places <= 0) continue
+    const indices =
+      chain.length === 0
+        ? strategy.rank(tier, { options, random, nowMs, site, places }).order
+        : lowest(strategy.score(tier, { options, nowMs, site }), places, null)
+    for (const index of indices) chain.push(tier[index] as PeerView)
+  }
+  return chain
+}
+
+function bestTierOf(usable: Tiers, wanted: Wanted): readonly PeerView[] {
+  return inOrder(usable, wanted).find((tier) => tier.length > 0) ?? []
+}
+
+function fieldOf(contest: Contest, situation: Situation, { questionMs }: Measured): Field {
+  const { local } = situation
+  const { stale, degraded, overloaded } = contest.usable
+  const isSound = (peer: PeerView): boolean => peer.state === 'alive' && peer.isSlowed !== true
+  const preferred = new Set<CopyView>(bestTierOf(contest.usable, contest.wanted))
+  // The primary's distance is no fault if a replica's question has to take the same way.
+  if (questionMs > 0 && contest.wanted === 'any')
+    for (const peer of [...stale, ...degraded])
+      if (peer.role === 'primary' && !peer.overloaded && isSound(peer)) preferred.add(peer)
+  if (contest.local === 'equal' || (contest.local === 'reserve' && preferred.size === 0))
+    preferred.add(local)
+  // A peer still counts as overloaded for some seconds after its load has gone.
+  for (const peer of overloaded) if (peer.isCalm === true && isSound(peer)) preferred.add(peer)
+  const others: CopyView[] = [...stale, ...degraded, ...overloaded].filter(
+    ({ state }) => state === 'alive',
+  )
+  if (contest.local === 'reserve') others.push(local)
+  // A copy in a drill would prove quick, which must not undo its simulated overload.
+  const heedsDrills = [...preferred].some((copy) => !copy.overloaded)
+  const reserves = others.filter(
+    (copy) => !preferred.has(copy) && !(heedsDrills && copy.overloaded && copy.isInDrill === true),
+  )
+  return { preferred: [...preferred], reserves }
+}
+
+/** Compares the first copy with the one that a user would have expected in its place. */
+function describe({ first, others }: Soonest, { reserves }: Field, { local }: Situation): string {
+  const isSpecial = first.copy === local || reserves.includes(first.copy)
+  const rival =
+    others.find(({ copy }) => copy === local) ??
+    others.find(
+      ({ distanceMs, totalMs }) =>
+        isSpecial ||
+        (totalMs > first.totalMs &&
+          (first.copy.role === 'primary' || distanceMs < first.distanceMs)),
+    )
+  if (rival === undefined) return ''
+  const [firstMs, rivalMs] = [first.totalMs, rival.totalMs].map(
+    (ms) => `${ms.toFixed(ms < 10 ? 1 : 0)}ms`,
+  )
+  const at = (copy: CopyView): string => (copy === local ? 'here' : `at ${copy.name}`)
+  return `; the read should take ${firstMs} ${at(first.copy)}, against ${rivalMs} ${at(rival.copy)}`
+}

@@ -1,0 +1,294 @@
+/**
+ * The record of the reads of one database by this node's clients. The outcome of each read is
+ * recorded here once, and all that routing knows about times is derived from it:
+ *
+ * - the usual time of a statement, and whether it is too cheap to forward (statement-times.ts);
+ * - how quickly each copy answers (paces.ts);
+ * - which copies are slow or sick (suspicion.ts, copy-health.ts);
+ * - when a read is overdue.
+ *
+ * Only healthy copies teach the usual times, or these would drift up with a sick one.
+ */
+import { RecentMap } from '../../../../base/core/recent-map.ts'
+import type { Trouble } from '../../../../databases/copies/core/trouble.ts'
+import { CopyHealth, isFarLonger, type HealthOptions } from './copy-health.ts'
+import { timeBeside, type Pace } from './pace-fit.ts'
+import { Paces } from './paces.ts'
+import { StatementTimes, WORK_MS_MIN } from './statement-times.ts'
+import { Suspicion, type Sign } from './suspicion.ts'
+
+/** An answer counts as at most this multiple of the usual time, so that a stall distorts no mean. */
+const SURPRISE_MAX = 10
+/**
+ * A read is overdue after ten times its usual time and twice its longest, but not within a hiccup.
+ * At a copy that has had trouble, the node is less patient.
+ */
+export const OVERDUE = { usualRatio: 10, longestRatio: 2, ms: 500, ifUnwellMs: 100 } as const
+/** A healthy copy loses at most one overdue read in this time, so that a flood does not grow. */
+const DEPARTURE_PAUSE_MS = 250
+const EXHAUSTS_ALL_MS = 60_000
+const COPIES_MAX = 1_024
+
+export interface AnsweredRead {
+  readonly peerId: string
+  /** Equal for statements that differ only in their values. */
+  readonly outline: string
+  /** The time of the read without its round trip. */
+  readonly workMs: number
+  readonly distanceMs: number
+  /** This node's statements that ran at the copy, including this one. */
+  readonly running: number
+  /** The copy's host has idle cores, so that those statements do not explain a long time. */
+  readonly isHostIdle?: boolean
+  /** The CPU time that the read may have cost this host. Present at the local copy. */
+  readonly costMs?: number | undefined
+}
+
+/** A read has left a copy without an answer. */
+export interface Departure extends Trouble {
+  readonly peerId: string
+}
+
+/** Whether a sign may take reads from a copy: load does not explain it, and another could step in. */
+export type MaySuspect = (peerId: string, sign: Sign) => boolean
+
+interface Copy {
+  readonly health: CopyHealth
+  readonly suspicion: Suspicion
+  departedAtMs: number
+  answeredAtMs: number
+  answers: number
+}
+
+export class ReadRecord {
+  readonly statements = new StatementTimes()
+  readonly #paces = new Paces()
+  readonly #options: HealthOptions
+  readonly #maySuspect: MaySuspect
+  readonly #copies = new RecentMap<string, Copy>(COPIES_MAX)
+  /** The copies that are not healthy; usually none. */
+  readonly unwell = new RecentMap<string, CopyHealth>(COPIES_MAX)
+
+  constructor(options: HealthOptions, maySuspect: MaySuspect) {
+    this.#options = options
+    this.#maySuspect = maySuspect
+  }
+
+  /** Returns undefined for a healthy copy. */
+  healthOf(nowMs: number, peerId: string): CopyHealth | undefined {
+    const health = this.unwell.get(peerId)
+    health?.handleTime(nowMs)
+    if (health?.state !== 'healthy') return health
+    this.unwell.delete(peerId)
+    return undefined
+  }
+
+  paceAt(nowMs: number, peerId: string): Pace {
+    const age = this.#paces.ageAt(nowMs)
+    const pace = this.#paces.at(age, peerId)
+    const health = this.healthOf(nowMs, peerId)
+    if (health?.trouble?.code !== 'slow' || !health.isAvoided(nowMs)) return pace
+    const factor = Math.max(1, (health.slowness * this.#paces.at(age, '').alone) / pace.alone)
+    return { alone: factor * pace.alone, perStatement: factor * pace.perStatement }
+  }
+
+  /** Whether reads avoid a copy, or one has just left it. */
+  isInDoubt(nowMs: number, peerId: string): boolean {
+    const departedAtMs = this.#copies.get(peerId)?.departedAtMs ?? -Infinity
+    return (
+      nowMs < departedAtMs + OVERDUE.ms || this.healthOf(nowMs, peerId)?.isAvoided(nowMs) === true
+    )
+  }
+
+  hasAnsweredSince(sinceMs: number, peerId: string): boolean {
+    return (this.#copies.get(peerId)?.answeredAtMs ?? -Infinity) > sinceMs
+  }
+
+  /** Returns the number of reads that each copy has answered so far. */
+  answers(): Map<string, number> {
+    return new Map([...this.#copies].map(([peerId, { answers }]) => [peerId, answers]))
+  }
+
+  isPaceKnown(nowMs: number, peerId: string): boolean {
+    return this.#paces.isKnown(this.#paces.ageAt(nowMs), peerId)
+  }
+
+  /**
+   * Returns the wait after which statements are overdue at a copy; Infinity if their time is unknown.
+   * A sick copy keeps no read. Without `outlines`, the wait is for a connection.
+   * @param queue the multiple of their usual time that they would take at another copy
+   */
+  overdueMs(nowMs: number, peerId: string, outlines: readonly string[], queue = 1): number {
+    const health = this.healthOf(nowMs, peerId)
+    const isUnwell = health !== undefined && health.state !== 'suspected'
+    const isSick = health?.state === 'sick' && health.trouble?.code !== 'slow'
+    const { slowRatio, slowMarginMs } = this.#options
+    let expectedMs = 0
+    for (const outline of outlines) {
+      const statement = this.statements.get(outline)
+      if (statement?.isKnown !== true) expectedMs += isSick ? OVERDUE.ms : Infinity
+      else
+        expectedMs += Math.max(
+          Math.max(OVERDUE.usualRatio, slowRatio) * statement.usual.mean,
+          isSick ? 0 : OVERDUE.longestRatio * statement.longestMs,
+        )
+    }
+    return Math.max(isUnwell ? OVERDUE.ifUnwellMs : OVERDUE.ms, slowMarginMs, queue * expectedMs)
+  }
+
+  /**
+   * Whether the budget lets an overdue read leave a copy now. A read that `hasLeft` another one is
+   * slow everywhere, unless this copy is known to be sick.
+   */
+  mayDepart(nowMs: number, peerId: string, hasLeft: boolean): boolean {
+    if (this.healthOf(nowMs, peerId)?.state === 'sick') return true
+    return !hasLeft && nowMs >= this.#copyOf(peerId).departedAtMs + DEPARTURE_PAUSE_MS
+  }
+
+  /** Whether a statement has lately used up the memory or the disk of two copies in a row. */
+  exhaustsAll(nowMs: number, outline: string): boolean {
+    return nowMs < (this.statements.get(outline)?.exhaustsAllUntilMs ?? -Infinity)
+  }
+
+  handleExhaustsAll(nowMs: number, outline: string): void {
+    this.statements.add(outline).exhaustsAllUntilMs = nowMs + EXHAUSTS_ALL_MS
+  }
+
+  handleAnswer(nowMs: number, read: AnsweredRead): void {
+    const { peerId, outline, workMs, distanceMs, running, costMs } = read
+    const copy = this.#copies.get(peerId) ?? this.#copyOf(peerId)
+    const { health, suspicion } = copy
+    copy.answeredAtMs = nowMs
+    copy.answers++
+    const paces = this.#paces
+    const isCold = paces.handleAnswer(peerId)
+    const age = paces.ageAt(nowMs)
+    const pace = paces.at(age, peerId)
+    const queue = timeBeside(running - 1, pace) / pace.alone
+    const aloneMs = Math.max(WORK_MS_MIN, workMs / queue)
+    const known = this.statements.get(outline)
+    const usualMs = known !== undefined && known.runs > 0 ? known.usual.mean : Infinity
+    const ms = read.isHostIdle === true ? workMs : aloneMs
+    const isLate = known?.isKnown === true && !isCold && isFarLonger(ms, usualMs, this.#options)
+    health.distanceMs = distanceMs
+    if (this.unwell.size > 0) {
+      const answer = { outline, startedMs: nowMs - workMs, workMs, aloneMs, distanceMs }
+      if (!this.#handleAnswerWhileUnwell(nowMs, peerId, answer, usualMs)) return
+    }
+    const lateRatio = known?.lateRatio ?? 0
+    const sign = health.ignores(nowMs, outline)
+      ? null
+      : suspicion.handleRead(nowMs, { outline, ms, isLate, lateRatio })
+    if (sign !== null) this.#handleSign(nowMs, read, sign, { hereMs: ms, usualMs, aloneMs })
+    if (isCold && workMs > usualMs) return
+    const countedMs = Math.min(aloneMs, SURPRISE_MAX * pace.alone * usualMs)
+    const run = { aloneMs, countedMs, isLate, costMs }
+    const newUsualMs = this.statements.handleRun(nowMs, age, outline, run)
+    // A new statement has nothing to be compared with.
+    if (!isCold && usualMs !== Infinity)
+      paces.add(age, peerId, running - 1, (countedMs * queue) / newUsualMs)
+  }
+
+  /** Returns whether the answer may teach the usual times. */
+  #handleAnswerWhileUnwell(
+    nowMs: number,
+    peerId: string,
+    answer: Parameters<CopyHealth['handleAnswerElsewhere']>[1],
+    usualMs: number,
+  ): boolean {
+    const own = this.healthOf(nowMs, peerId)
+    if (own === undefined || own.state === 'recovering') {
+      own?.handleAnswer(nowMs, answer, usualMs)
+      for (const other of [...this.unwell.keys()])
+        if (other !== peerId) this.healthOf(nowMs, other)?.handleAnswerElsewhere(nowMs, answer)
+      return true
+    }
+    own.handleAnswer(nowMs, answer, usualMs)
+    if (own.state !== 'sick' && own.state !== 'suspected') this.#paces.forget(peerId)
+    return false
+  }
+
+  #handleSign(
+    nowMs: number,
+    { peerId, outline }: AnsweredRead,
+    sign: Sign,
+    { hereMs, usualMs, aloneMs }: Readonly<Record<'hereMs' | 'usualMs' | 'aloneMs', number>>,
+  ): void {
+    const { health, suspicion } = this.#copyOf(peerId)
+    if (health.state === 'recovering' && sign === 'late')
+      health.blame(nowMs, { code: 'slow', hereMs, elsewhereMs: usualMs }, outline)
+    else if (this.#heeds(nowMs, peerId, sign))
+      health.suspect(nowMs, sign, { code: 'slow', hereMs }, suspicion.timesMs)
+    else return
+    health.slowness = sign === 'long' ? this.#options.slowRatio : aloneMs / usualMs
+    suspicion.clear()
+    this.unwell.set(peerId, health)
+  }
+
+  /** One copy is suspected at a time, so that the others can be compared with it. */
+  #heeds(nowMs: number, peerId: string, sign: Sign): boolean {
+    for (const other of [...this.unwell.keys()])
+      if (this.healthOf(nowMs, other)?.state === 'suspected') return false
+    return this.#copyOf(peerId).health.heeds(nowMs, sign) && this.#maySuspect(peerId, sign)
+  }
+
+  /**
+   * Statements are overdue. They may be slow for their parameters, so they get twice the time from
+   * now on, until another copy shows otherwise.
+   */
+  handleOverdue(nowMs: number, peerId: string, outlines: readonly string[], ms: number): void {
+    this.#copyOf(peerId).departedAtMs = nowMs
+    if (this.healthOf(nowMs, peerId)?.state === 'sick') return
+    for (const outline of outlines) this.#bePatient(outline, ms)
+  }
+
+  /** A read has left a copy. If that was sick already, its trial has failed. */
+  handleDeparture(nowMs: number, { peerId, ...trouble }: Departure, outline?: string): void {
+    const health = this.healthOf(nowMs, peerId)
+    this.#copyOf(peerId).departedAtMs = nowMs
+    if (health?.state === 'sick' && health.trouble?.code === trouble.code)
+      health.blame(nowMs, { ...health.trouble, ...trouble }, outline)
+  }
+
+  /** Another copy has answered the very read that had left one, in `elsewhereMs`. */
+  handleRescue(nowMs: number, departure: Departure, elsewhereMs: number, outline?: string): void {
+    const { peerId, ...trouble } = departure
+    const { hereMs } = trouble
+    if (hereMs !== undefined && !isFarLonger(hereMs, elsewhereMs, this.#options))
+      return this.#bePatient(outline, elsewhereMs)
+    const statement = outline === undefined ? undefined : this.statements.get(outline)
+    if (statement !== undefined && hereMs !== undefined)
+      statement.longestMs = Math.max(elsewhereMs, statement.usual.mean)
+    const { health } = this.#copyOf(peerId)
+    health.handleTime(nowMs)
+    health.blame(nowMs, hereMs === undefined ? trouble : { ...trouble, elsewhereMs }, outline)
+    this.unwell.set(peerId, health)
+  }
+
+  /** A read that cannot leave is overdue, or has met damage. Later reads are compared elsewhere. */
+  handleStuck(nowMs: number, { peerId, ...trouble }: Departure, outline: string): void {
+    const { hereMs = Infinity } = trouble
+    const state = this.healthOf(nowMs, peerId)?.state
+    const { health } = this.#copyOf(peerId)
+    if (state === 'sick' || state === 'recovering') return health.blame(nowMs, trouble, outline)
+    if (health.ignores(nowMs, outline) || !this.#heeds(nowMs, peerId, 'late')) return
+    health.suspect(nowMs, 'late', trouble, [[outline, hereMs]])
+    this.unwell.set(peerId, health)
+  }
+
+  #bePatient(outline: string | undefined, ms: number): void {
+    const statement = outline === undefined ? undefined : this.statements.get(outline)
+    if (statement !== undefined) statement.longestMs = Math.max(statement.longestMs, ms)
+  }
+
+  #copyOf(peerId: string): Copy {
+    let copy = this.#copies.get(peerId)
+    if (copy === undefined) {
+      const suspicion = new Suspicion(this.#options.slowMarginMs)
+      const health = new CopyHealth(this.#options)
+      copy = { health, suspicion, departedAtMs: -Infinity, answeredAtMs: -Infinity, answers: 0 }
+      this.#copies.set(peerId, copy)
+    }
+    return copy
+  }
+}

@@ -1,0 +1,141 @@
+/** What healthy copies have shown about each statement of a database: its usual time and its range. */
+import { RecentMap } from '../../../../base/core/recent-map.ts'
+import { FadingMean } from './pace-fit.ts'
+import { COLD_ANSWERS } from './paces.ts'
+
+/** A move costs a session about a millisecond, which a shorter read cannot make up for. */
+export const SHORT_READ_MS = 5
+/** Forwarding takes a tunnel, a question for the position, and often a change of connection. */
+export const WORTH_FORWARDING_MS = 2
+/** Subtracting the round trip leaves no finer resolution than this. */
+export const WORK_MS_MIN = 0.1
+
+/** Usual times are the unit of the paces, so they change this many times more slowly. */
+const USUAL_HALF_LIVES = 4
+/** The longest run of a statement counts half after 256 further runs. */
+const LONGEST_FADE = 2 ** (-1 / 256)
+/** The share of late runs is the mean of about this many. */
+const LATE_RUNS = 128
+/** Other programs and stalls only add time, so a statement is cheap if this share of its runs is. */
+const CHEAP_RUNS_RATIO = 1 / 3
+const COST_RUNS = { min: 4, max: 32, halfLifeMs: 120_000 } as const
+/** A statement that usually takes longer is not tried at an overloaded copy to learn its cost. */
+const WORTH_TRYING_MS = 20
+/** A read that takes this long is a report, which may follow in any transaction for 10 minutes. */
+const REPORT = { fromMs: 50, withinMs: 600_000 } as const
+const STATEMENTS_MAX = 2_048
+
+/** All times are those without a queue. */
+export class Statement {
+  readonly usual = new FadingMean()
+  /** The share of its runs at the local copy that cost less than forwarding does. */
+  readonly cheap = new FadingMean()
+  runs = 0
+  /** Its longest recent run. Some statements are slow for certain parameters, at every copy. */
+  longestMs = 0
+  /** The share of its runs that took several times as long as usual. */
+  lateRatio = 0
+  /** Until then it stays at a copy whose memory or disk it exhausts, since it did so at two. */
+  exhaustsAllUntilMs = -Infinity
+
+  /** The first runs pay for plans and empty caches, so they say nothing about later ones. */
+  get isKnown(): boolean {
+    return this.runs > COLD_ANSWERS
+  }
+}
+
+export interface Run {
+  readonly aloneMs: number
+  /** `aloneMs`, limited so that a stall distorts no mean. */
+  readonly countedMs: number
+  readonly isLate: boolean
+  /** The CPU time that the run may have cost this host; absent if it ran elsewhere. */
+  readonly costMs: number | undefined
+}
+
+export class StatementTimes {
+  readonly #statements = new RecentMap<string, Statement>(STATEMENTS_MAX)
+  readonly #anyRead = new FadingMean()
+  readonly #shortRead = new FadingMean()
+  #reads = 0
+  /** The time that forwarding saves the local server on an average read. */
+  #savedMs = 0
+  #report = { ms: 0, atMs: -Infinity }
+
+  get isEmpty(): boolean {
+    return this.#reads === 0
+  }
+
+  /** The usual time of an average read. */
+  get meanMs(): number {
+    return Math.max(WORK_MS_MIN, this.#anyRead.mean)
+  }
+
+  /** The usual time of an average read among the short ones. */
+  get shortMs(): number {
+    return Math.max(WORK_MS_MIN, this.#shortRead.mean)
+  }
+
+  get(outline: string): Statement | undefined {
+    return this.#statements.get(outline)
+  }
+
+  /** Returns the time of a statement without a queue; that of an average read if it is new. */
+  usualMs(outline: string): number {
+    const statement = this.#statements.get(outline)
+    return statement !== undefined && statement.runs > 0 ? statement.usual.mean : this.meanMs
+  }
+
+  /**
+   * Whether a statement costs the local server less than forwarding would. One that has never run
+   * moves, as an analyst's query should. If it is quick elsewhere, it gets a few runs here. A
+   * statement such as BEGIN counts as an average read, since any may follow it.
+   */
+  isCheap(nowMs: number, outline: string): boolean {
+    const statement = this.#statements.get(outline)
+    if (statement === undefined) return false
+    const { runs, cheap, usual } = statement
+    if (runs === 0) return this.#savedMs < WORTH_FORWARDING_MS
+    return cheap.samplesAt(nowMs / COST_RUNS.halfLifeMs) < COST_RUNS.min
+      ? usual.mean < WORTH_TRYING_MS
+      : cheap.mean >= CHEAP_RUNS_RATIO
+  }
+
+  /** Takes a statement that is no read. */
+  handleOther(outline: string): void {
+    if (!this.#statements.has(outline)) this.add(outline)
+  }
+
+  add(outline: string): Statement {
+    let statement = this.#statements.get(outline)
+    if (statement === undefined) this.#statements.set(outline, (statement = new Statement()))
+    return statement
+  }
+
+  /** The usual time of the last report; 0 if there has been none lately. */
+  reportMs(nowMs: number): number {
+    return nowMs - this.#report.atMs < REPORT.withinMs ? this.#report.ms : 0
+  }
+
+  /** Returns the statement's usual time. `age` is that of the paces. */
+  handleRun(nowMs: number, age: number, outline: string, run: Run): number {
+    const statement = this.#statements.get(outline) ?? this.add(outline)
+    const { usual, cheap } = statement
+    // A cold run counts only until there is a later one.
+    const isCold = statement.runs++ <= COLD_ANSWERS
+    usual.add(age / USUAL_HALF_LIVES, run.countedMs, isCold ? 1 : Infinity)
+    statement.longestMs = Math.max(run.aloneMs, isCold ? 0 : LONGEST_FADE * statement.longestMs)
+    statement.lateRatio += (Number(run.isLate) - statement.lateRatio) / LATE_RUNS
+    this.#anyRead.add(age, usual.mean, this.#reads++ <= COLD_ANSWERS ? 1 : Infinity)
+    if (usual.mean < SHORT_READ_MS) this.#shortRead.add(age, usual.mean)
+    if (usual.mean >= REPORT.fromMs && statement.runs > 1)
+      this.#report = { ms: usual.mean, atMs: nowMs }
+    if (run.costMs !== undefined) {
+      const isCheap = Number(run.costMs < WORTH_FORWARDING_MS)
+      cheap.add(nowMs / COST_RUNS.halfLifeMs, isCheap, COST_RUNS.max)
+    }
+    const savedMs = cheap.mean >= CHEAP_RUNS_RATIO ? 0 : Math.min(REPORT.fromMs, usual.mean)
+    this.#savedMs += (savedMs - this.#savedMs) / COST_RUNS.max
+    return usual.mean
+  }
+}
