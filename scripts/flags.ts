@@ -41,3 +41,15 @@ export function positive(flag: string, text: string): number {
   if (!(value > 0 && value < Infinity)) refuse(`--${flag} takes a number above 0, not "${text}"`)
   return value
 }
+
+/** Returns the names in the value of a flag that takes a list, in the order of `known`. */
+export function choose<Name extends string>(
+  flag: string,
+  text: string,
+  known: readonly Name[],
+): Name[] {
+  const names = text.split(',')
+  for (const name of names)
+    if (!known.includes(name as Name)) refuse(`--${flag} takes ${known.join()}, not "${name}"`)
+  return known.filter((name) => names.includes(name))
+}

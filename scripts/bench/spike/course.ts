@@ -5,6 +5,7 @@ import { type CombinationName, COMBINATIONS, describeCombination } from './combi
 import { type EventName, EVENTS, type Stage } from './events.ts'
 import { errorsOf, figuresOf, nameOf, type Row } from './figures.ts'
 import { interrupt, pause } from './interrupt.ts'
+import { tell } from './progress.ts'
 import { type Engine, findOverloaded, resize, type Site, startSite } from './site.ts'
 import { drawSeconds } from './tables.ts'
 import {
@@ -33,8 +34,6 @@ export interface Plan {
   readonly eventMs: number
   readonly showsSeconds: boolean
 }
-
-const startedMs = performance.now()
 
 export async function measureEngine(engine: Engine, plan: Plan): Promise<Row[]> {
   try {
@@ -112,9 +111,4 @@ async function waitUntilCalm(site: Site): Promise<void> {
       )
     await pause(POLL_MS)
   }
-}
-
-function tell(text: string): void {
-  const seconds = ((performance.now() - startedMs) / 1000).toFixed(0)
-  process.stderr.write(`${seconds.padStart(4)} s  ${text}\n`)
 }

@@ -1,6 +1,6 @@
 /** The time of reads at a host that is really overloaded, with default settings and no drill. */
 import { postgresBin } from '../../../test/support/processes/postgres.ts'
-import { positive, readFlags, refuse } from '../../flags.ts'
+import { choose, positive, readFlags, refuse } from '../../flags.ts'
 import { CHECKOUT } from '../../lab/lab-node.ts'
 import { FLAGS } from '../beside-release.ts'
 import { otherBuild } from '../other-build.ts'
@@ -57,13 +57,6 @@ const { values: flags } = readFlags(usage, {
     detail: { type: 'boolean', default: false },
   },
 })
-
-function choose<Name extends string>(flag: string, text: string, known: readonly Name[]): Name[] {
-  const names = text.split(',')
-  for (const name of names)
-    if (!known.includes(name as Name)) refuse(`--${flag} takes ${known.join()}, not "${name}"`)
-  return known.filter((name) => names.includes(name))
-}
 
 const engines = choose('engines', flags.engines, ENGINES)
 const named = flags.combinations.replace('held-back', combinations.slice(1).join())

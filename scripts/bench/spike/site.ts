@@ -20,7 +20,7 @@ const SCHEMA = `CREATE TABLE sales (id integer PRIMARY KEY, shop integer, amount
   CREATE TABLE events (id integer);
   INSERT INTO sales SELECT n, n % 50, n % 997 FROM generate_series(1, ${SALES}) AS numbers (n)`
 /** A short period keeps the stalls of a throttled host below the 15 ms that the targets allow. */
-const PERIOD_US = 10_000
+export const PERIOD_US = 10_000
 
 export interface Place {
   readonly host: Host
@@ -73,7 +73,7 @@ export async function findOverloaded({ entry }: Site): Promise<string | undefine
   return (await entry.node.nodes(DATABASE)).nodes.find(({ overloaded }) => overloaded)?.name
 }
 
-async function createMesh(): Promise<TestMesh> {
+export async function createMesh(): Promise<TestMesh> {
   const mesh = await TestMesh.create()
   defer(() => mesh.stop())
   return mesh

@@ -49,16 +49,16 @@ export function drawSeconds({ mesh, best, local }: Outcome): string {
   )
 }
 
-function draw([first = '', ...titles]: readonly string[], cells: string[][]): string {
+export function draw([first = '', ...titles]: readonly string[], cells: string[][]): string {
   const columns = titles.map((title) => ({ title, align: 'right' as const }))
   return drawTable([{ title: first }, ...columns], cells, plainOutput)
 }
 
-function pair(medianMs = NaN, p95Ms = NaN): string {
+export function pair(medianMs = NaN, p95Ms = NaN): string {
   return Number.isNaN(medianMs) ? '' : `${show(medianMs)} / ${show(p95Ms)}`
 }
 
-function show(value = NaN, digits = 0): string {
+export function show(value = NaN, digits = 0): string {
   if (Number.isNaN(value)) return ''
   return value === Infinity ? 'never' : value.toFixed(digits)
 }

@@ -69,7 +69,7 @@ export function startWrites({ primary }: Site): () => Error | undefined {
   return () => failure
 }
 
-function reportSql(engine: Engine): string {
+export function reportSql(engine: Engine): string {
   const port = engine === 'postgres' ? ', inet_server_port() AS port' : ''
   return `SELECT shop, sum(amount) AS total${port} FROM sales
     WHERE id BETWEEN $1 AND $2 GROUP BY shop ORDER BY 2 DESC LIMIT 3`
