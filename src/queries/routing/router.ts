@@ -95,8 +95,11 @@ export class Router {
           ? plan.stay
           : whyStays(input.peers().find((peer) => peer.peerId === peerId) ?? input.local, input)
     }
-    if (input.request.access !== 'write')
-      this.#recordOf(databases.get(request.database)).unwell.get(first)?.handlePlaced(clock.nowMs())
+    const { unwell } = this.#recordOf(databases.get(request.database))
+    if (unwell.size === 0 || input.request.access === 'write') return plan
+    unwell.get(first)?.handlePlaced(clock.nowMs())
+    if (plan.kind === 'forward' && plan.obstacle === 'queue')
+      unwell.get(local.peerId)?.handleQueue()
     return plan
   }
 
@@ -136,8 +139,7 @@ export class Router {
     // The hint of a forwarded query may name a strategy that only the entry node has.
     const strategy = hints.strategy === null || forwarded ? standard : byName.get(hints.strategy)
     let peers: readonly PeerView[] | null = forwarded ? [] : null
-    const [nowMs, record, { left }] = [clock.nowMs(), this.#recordOf(owner), question]
-    const unwell = forwarded || record.unwell.size === 0 ? [] : [...record.unwell.keys()]
+    const [nowMs, { left }] = [clock.nowMs(), question]
     return {
       nowMs,
       request: {
@@ -168,13 +170,7 @@ export class Router {
       measured: forwarded ? undefined : this.#measuredFor(question, owner, level),
       isBehind: (peerId) => owner.reads.isBehind(peerId),
       isDetour: (question.lacking?.size ?? 0) > 0,
-      hasTrouble: Boolean(left?.length) || unwell.length > 0 || local.trouble !== undefined,
-      // A read that has left a copy has waited enough.
-      trialAt: left?.length
-        ? null
-        : (unwell.find(
-            (id) => id !== local.peerId && record.healthOf(nowMs, id)?.isTrialDue(nowMs),
-          ) ?? null),
+      ...(!forwarded && troublesIn(this.#recordOf(owner), nowMs, local, left)),
       explain,
     }
   }
@@ -224,6 +220,26 @@ export class Router {
       lagWaitMsAt: (peerId) => reads.lagWaitMs(peerId, level),
       fullCores: leavesQueue ? balance.fullCores(owner.name) : null,
     }
+  }
+}
+
+function troublesIn(
+  record: ReadRecord,
+  nowMs: number,
+  local: LocalView,
+  left: RouteQuestion['left'] = [],
+): Pick<PlanInput, 'hasTrouble' | 'wasSlow' | 'trialAt'> | null {
+  if (record.unwell.size + left.length === 0 && local.trouble === undefined) return null
+  const here = record.healthOf(nowMs, local.peerId)
+  // A read that has left a copy has waited enough, and is no trial.
+  const isDue = (peerId: string): boolean =>
+    left.length === 0 &&
+    peerId !== local.peerId &&
+    record.healthOf(nowMs, peerId)?.isTrialDue(nowMs) === true
+  return {
+    hasTrouble: true,
+    wasSlow: here?.state === 'recovering' && here.isSlow,
+    trialAt: [...record.unwell.keys()].find(isDue) ?? null,
   }
 }
 

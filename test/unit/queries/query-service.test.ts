@@ -616,7 +616,7 @@ describe('failover', () => {
       'slowness',
       {},
       { trouble: { code: 'slow' } as const },
-      'Local copy of users answers slowly; no peer could answer',
+      'Local copy of db answers slowly; no peer could answer',
     ],
   ])('does not report an overload after %s', async (_, request, local, reason) => {
     const { ask, service } = setUp({

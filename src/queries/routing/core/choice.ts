@@ -31,6 +31,8 @@ export interface Situation {
   readonly isDetour?: boolean
   /** Reads avoid some copy of the database, because it is slow or sick. */
   readonly hasTrouble?: boolean
+  /** The local copy was slow a moment ago, so it keeps a read only if it has no queue. */
+  readonly wasSlow?: boolean
   /** PeerId of a sick peer that should get this read, to show whether it is well again. */
   readonly trialAt?: string | null
 }

@@ -66,10 +66,15 @@ function here(otherwise: Choice['otherwise'], cause: string): Choice {
   return { chain: [], otherwise, cause }
 }
 
-/** Whether the read would wait for a local core, and may leave for that. */
+/** Whether the read would wait behind others, and may leave for that. */
 function hasQueue(input: Situation): boolean {
-  const isFull = (input.measured?.fullCores ?? null) !== null
-  return isFull && input.request.costMs !== 0 && choosesByEstimate(input)
+  const { request, local, measured, wasSlow } = input
+  if (measured === undefined) return false
+  const isFull =
+    wasSlow === true
+      ? measured.statementsAt(local.peerId).count > 0
+      : measured.fullCores !== null && request.costMs !== 0
+  return isFull && choosesByEstimate(input)
 }
 
 /** Runs the query here or refuses it. With `mustRun`, only one that cannot run here is refused. */

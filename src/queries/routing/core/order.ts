@@ -1,8 +1,9 @@
 /**
  * Orders the copies that health has left for a query, and says why the first one is first.
  *
- * The estimates say whether a read stays after all, or goes to a copy in reserve. Among the peers
- * that health prefers, the default strategy goes by the estimates too, and any other by its own rule.
+ * The default strategy goes by the estimates. Any other chooses among the healthy peers by its own
+ * rule, and leaves two questions to the estimates: whether a slow local copy keeps a read, and
+ * whether an overloaded peer relieves an overloaded node.
  */
 import { inOrder, type Tiers, type Wanted } from './candidates.ts'
 import { withFirst, type Situation } from './choice.ts'
@@ -35,23 +36,22 @@ export function order(contest: Contest, situation: Situation): Ordered {
   const leading = (chain: readonly PeerView[], first: PeerView | undefined): readonly PeerView[] =>
     (first === undefined ? chain : withFirst(first, chain)).slice(0, places)
   const measured = measuredOf(situation)
-  if (measured === null)
-    return { chain: leading(byStrategy(contest, situation), contest.warm), because: '' }
+  // A program's own strategy may have the default's name.
+  const isDefault = strategy === nearest
+  const hasChoice = bestTierOf(contest.usable, contest.wanted).length > 0
+  const ranked = (): Ordered => ({
+    chain: leading(byStrategy(contest, situation), contest.warm),
+    because: '',
+  })
+  if (measured === null || (!isDefault && hasChoice && contest.local !== 'equal')) return ranked()
   const field = fieldOf(contest, situation, measured)
   if (field.preferred.length === 0) return { chain: [], because: '' }
   const found = soonest(field, situation, measured)
   const because = describe(found, field, situation)
-  const { copy } = found.first
-  if (copy === local) return { chain: [], because }
-  // A program's own strategy may have the default's name.
-  if (strategy === nearest) {
-    const chain = leading(byEstimates(found, contest, situation, measured), contest.first)
-    return { chain, because: chain[0] === copy ? because : '' }
-  }
-  const isRelief = !bestTierOf(contest.usable, contest.wanted).includes(copy as PeerView)
-  const first = contest.warm ?? (isRelief ? (copy as PeerView) : undefined)
-  const chain = leading(byStrategy(contest, situation), first)
-  return { chain, because: isRelief && first === copy ? because : '' }
+  if (found.first.copy === local) return { chain: [], because }
+  if (!isDefault && hasChoice) return ranked()
+  const chain = leading(byEstimates(found, contest, situation, measured), contest.first)
+  return { chain, because: chain[0] === found.first.copy ? because : '' }
 }
 
 function byEstimates(
@@ -102,6 +102,9 @@ function fieldOf(contest: Contest, situation: Situation, { questionMs }: Measure
   const { stale, degraded, overloaded } = contest.usable
   const isSound = (peer: PeerView): boolean => peer.state === 'alive' && peer.isSlowed !== true
   const preferred = new Set<CopyView>(bestTierOf(contest.usable, contest.wanted))
+  // Beside a healthy peer, a slow one competes with its measured slowness, and so helps in a flood.
+  if (contest.usable.fresh.length > 0)
+    for (const peer of degraded) if (peer.status === 'healthy') preferred.add(peer)
   // The primary's distance is no fault if a replica's question has to take the same way.
   if (questionMs > 0 && contest.wanted === 'any')
     for (const peer of [...stale, ...degraded])

@@ -38,7 +38,7 @@ export type Plan = Decision & {
 
 export function planRoute(input: PlanInput): Plan {
   const choice = choose(input)
-  const { chain, otherwise, isRelief = false, lastResort = null } = choice
+  const { chain, otherwise, obstacle, isRelief = false, lastResort = null } = choice
   const { local, level = 'eventual' } = input
   const [first] = chain
   const isRefused = first === undefined && isRefusal(otherwise)
@@ -55,6 +55,7 @@ export function planRoute(input: PlanInput): Plan {
       kind: 'forward',
       chain: chain.map(({ peerId }) => peerId),
       latencyMs: measuredLatencyMs(first),
+      obstacle,
       isRelief,
       ifNobody: isRefusal(otherwise) ? null : otherwise,
       stay,

@@ -41,7 +41,7 @@ export interface Site {
 export interface PeerFeedback {
   /** Peak-sensitive response time, decayed to now; null before the first answer. */
   readonly peakEwmaMs: number | null
-  /** The part of `peakEwmaMs` that refusals and broken queries have added. */
+  /** The part of `peakEwmaMs` that refusals and broken queries have added since the last answer. */
   readonly penaltyMs?: number
   /** Latest usable probe. */
   readonly probe: {
@@ -240,6 +240,8 @@ export type Decision = Decided &
         /** PeerIds in failover order, the chosen one first; never empty. */
         readonly chain: readonly string[]
         readonly latencyMs: number | null
+        /** Absent if the query leaves only for a price. */
+        readonly obstacle?: ObstacleCode | undefined
         /** The chosen peer is overloaded too, but much faster than this node. */
         readonly isRelief: boolean
         /** How the query runs here if no peer answers; null if it cannot run here. */

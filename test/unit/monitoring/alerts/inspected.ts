@@ -108,6 +108,7 @@ export function inspected(settings: object = {}) {
       database: 'users',
       decision: 'local',
       reason: 'Local CPU 85% exceeds threshold 80%',
+      isShortage: true,
       decisionUs: 50,
       ...record,
     } as QueryRecord

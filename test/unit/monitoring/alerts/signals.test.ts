@@ -80,7 +80,7 @@ describe('AlertSignals', () => {
     ) as Obstacle
     const { isShortage } = OBSTACLES[code]
     const { query, read } = signals()
-    for (let i = 0; i < 20; i++) query({ decision: 'forward', ...(isShortage && { isShortage }) })
+    for (let i = 0; i < 20; i++) query({ decision: 'forward', isShortage } as never)
     expect(read()).toMatchObject({ forwardRate })
   })
 

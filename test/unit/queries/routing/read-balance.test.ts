@@ -10,7 +10,6 @@ import { GATEWAY, READ, testRouter } from '../../../support/routing.ts'
 const calm = { role: 'primary', ready: true } as const
 const warm = { ...calm, cpuPercent: 50 }
 const hot = { overloaded: true, cpuPercent: 90 }
-const slow = { hereMs: 400, elsewhereMs: 10, elsewhereName: 'b', forwardedRatio: 1 }
 const late = { status: 'degraded', latencyMs: 150 } as const
 
 interface Setup {
@@ -109,11 +108,6 @@ describe('the reads of sessions', () => {
       'a free local core beside crowded peers',
       { counts: [20, 40, 1], cores: 2, local: { ...calm, ...hot } },
       'local-overloaded',
-    ],
-    [
-      'an overloaded peer in place of a queue at a slow local copy',
-      { counts: [3, 0, 9], cores: 2, a: hot, b: hot, local: { ...warm, comparison: slow } },
-      'b',
     ],
     ['a calm local copy where a few wait', { counts: [1, 0, 5], cores: 4, local: calm }, 'local'],
     [

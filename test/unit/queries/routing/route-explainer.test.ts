@@ -26,7 +26,6 @@ const local: LocalView = {
   cpuPercent: 5,
   memoryPercent: 6,
   inFlight: 0,
-  inFlightMax: 64,
   excessRatio: 0,
   lagMs: 0,
 }

@@ -7,7 +7,6 @@ import type { Situation } from '../choice.ts'
 import type { RoutingOptions } from '../options.ts'
 import { rankByScore } from '../strategies/choices.ts'
 import { inFlightFigures } from '../strategies/figures.ts'
-import { nearest } from '../strategies/nearest.ts'
 import type { CopyView, PeerView } from '../types.ts'
 import { estimate, type Estimated } from './estimate.ts'
 import type { Measured } from './measured.ts'
@@ -74,7 +73,6 @@ function withinTie(all: readonly Estimated[], situation: Situation, measured: Me
     all.find(({ copy, totalMs }) => copy === local && totalMs <= limitMs) ??
     all.find(({ copy, queueMs }) => copy.peerId === request.hints.warmAt && queueMs <= best.totalMs)
   if (wanted !== undefined) return wanted
-  if (situation.strategy !== nearest) return best
   const primary = all.find(({ copy }) => copy.role === 'primary')
   if (primary !== undefined && keepsShortRead(primary, best, situation, measured)) return primary
   const replicas = all.filter(

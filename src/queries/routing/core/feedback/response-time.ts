@@ -26,6 +26,7 @@ export class ResponseTime {
   /** The estimate from answers only, so that penalties do not compound. */
   #answeredMs: number | null = null
   #atMs = -Infinity
+  #hasFailed = false
 
   constructor(options: EstimateOptions) {
     this.#options = options
@@ -36,13 +37,15 @@ export class ResponseTime {
     return this.#estimateMs === null ? null : this.#estimateMs * this.#share(nowMs)
   }
 
-  /** The part of the estimate that comes from refusals, breaks and cancelled queries. */
+  /** What refusals and broken queries have added to the estimate since the last answer. */
   penaltyMs(nowMs: number): number {
+    if (!this.#hasFailed) return 0
     return Math.max(0, (this.#estimateMs ?? 0) - (this.#answeredMs ?? 0)) * this.#share(nowMs)
   }
 
   recordAnswer(nowMs: number, durationMs: number): void {
     const old = this.#share(nowMs)
+    this.#hasFailed = false
     this.#answeredMs = peakAverage(this.#answeredMs, durationMs, old)
     this.#estimateMs = peakAverage(this.#estimateMs, durationMs, old)
     this.#atMs = Math.max(this.#atMs, nowMs)
@@ -68,6 +71,7 @@ export class ResponseTime {
 
   /** A failure also restores what has decayed since the last outcome. */
   #raise(nowMs: number, levelMs: number): void {
+    this.#hasFailed = true
     this.#set(nowMs, Math.max(levelMs, this.#estimateMs ?? 0))
   }
 

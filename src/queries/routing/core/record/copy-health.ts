@@ -24,6 +24,7 @@ const SUSPECTED_MS = 3_000
 /** After a false suspicion, long reads are no sign for this time. */
 const TRUSTED = { ms: 30_000, msMax: 600_000 } as const
 const RECOVERING_MS = 5_000
+const AT_LIMIT_RATIO = 1 / 4
 /** Damage may show in few reads. It is remembered longer, unless a failed statement succeeds. */
 const DAMAGED = { ms: 300_000, afterSuccessMs: 15_000 } as const
 /** A sick copy that gets no trial for this long is given a new chance. */
@@ -80,6 +81,8 @@ export class CopyHealth {
   readonly #statements = new RecentMap<string, Compared>(STATEMENTS_MAX)
   /** The statements whose times are no sign for now. Some cannot move, such as those that lock. */
   readonly #ignored = new RecentMap<string, Trust>(IGNORED_MAX)
+  /** The answers of this copy and of others in the present period of its recovery. */
+  #recovery = { here: 0, elsewhere: 0, hasQueued: false }
   /** `answers` counts those of other copies, and `warmAtMs` is when their cold ones had come. */
   #suspicion = { sign: 'late' as Sign, sinceMs: 0, score: 0, answers: 0, warmAtMs: Infinity }
   readonly #trust: Record<Sign, Trust> = {
@@ -89,6 +92,10 @@ export class CopyHealth {
 
   constructor(options: HealthOptions) {
     this.#options = options
+  }
+
+  get isSlow(): boolean {
+    return this.trouble?.code === 'slow'
   }
 
   isAvoided(nowMs: number): boolean {
@@ -111,7 +118,20 @@ export class CopyHealth {
   handleTime(nowMs: number): void {
     if (this.state === 'healthy' || nowMs < this.#untilMs) return
     if (this.state === 'suspected') this.#acquit(this.#untilMs)
+    else if (this.state === 'recovering' && this.#isAtLimit) this.#recover(nowMs, RECOVERING_MS)
     else if (this.state === 'recovering' || nowMs >= this.#untilMs + UNTRIED_MS) this.#clear()
+  }
+
+  /** A copy at its CPU limit is quick for as long as a good part of its reads leaves its queue. */
+  get #isAtLimit(): boolean {
+    const { here, elsewhere, hasQueued } = this.#recovery
+    return hasQueued && elsewhere > AT_LIMIT_RATIO * (here + elsewhere)
+  }
+
+  #recover(nowMs: number, forMs: number): void {
+    this.state = 'recovering'
+    this.#untilMs = nowMs + forMs
+    this.#recovery = { here: 0, elsewhere: 0, hasQueued: false }
   }
 
   /** `timesMs` has the statements in question by their outlines. */
@@ -131,7 +151,7 @@ export class CopyHealth {
     if (outline !== undefined) this.#statements.set(outline, { hereMs, elsewhereMs })
     // The other reads that were at the copy bring no news.
     const isNews = this.state !== 'sick' || this.#trialAtMs <= nowMs || nowMs >= this.#untilMs
-    if (isNews || this.trouble?.code === 'slow') this.trouble = trouble
+    if (isNews || this.isSlow) this.trouble = trouble
     if (!isNews) return
     this.state = 'sick'
     this.#trialAtMs = Infinity
@@ -143,6 +163,11 @@ export class CopyHealth {
     if (!this.isTrialDue(nowMs)) return
     this.#trialAtMs = nowMs
     this.#untilMs = nowMs + this.#options.slowTrialMs
+  }
+
+  /** A read has left the copy's queue. */
+  handleQueue(): void {
+    this.#recovery.hasQueued = true
   }
 
   /** The copy itself has answered. `usualMs` is the statement's time at healthy copies. */
@@ -160,12 +185,12 @@ export class CopyHealth {
       if (2 * workMs >= known.hereMs) known.hasStayed = true
       else if (code === 'slow') this.#vote(nowMs, -1)
     } else if (this.state === 'recovering') {
+      this.#recovery.here++
       if (isCured) this.#untilMs = Math.min(this.#untilMs, nowMs + DAMAGED.afterSuccessMs)
     } else if (startedMs < this.#trialAtMs) return
     else if (isQuick || code === 'damaged') {
       const damagedMs = isCured ? DAMAGED.afterSuccessMs : DAMAGED.ms
-      this.state = 'recovering'
-      this.#untilMs = nowMs + (code === 'damaged' ? damagedMs : RECOVERING_MS)
+      this.#recover(nowMs, code === 'damaged' ? damagedMs : RECOVERING_MS)
     } else this.blame(nowMs, { code: 'slow', hereMs: workMs, elsewhereMs }, outline)
   }
 
@@ -174,6 +199,7 @@ export class CopyHealth {
     const known = this.#statements.get(read.outline)
     if (known !== undefined)
       known.elsewhereMs = (read.workMs + (known.elsewhereMs ?? read.workMs)) / 2
+    this.#recovery.elsewhere++
     if (this.state !== 'suspected') return
     // The other copy may be cold, so its first answers can confirm a suspicion but not refute it.
     const suspicion = this.#suspicion
@@ -210,8 +236,9 @@ export class CopyHealth {
     const { slowTrialMs, slowTrialMsMax } = this.#options
     const { sign, answers } = this.#suspicion
     const trust = this.#trust[sign]
-    // A comparison that has only warmed the other copy is soon repeated.
-    const firstMs = sign === 'long' && answers > COLD_ANSWERS ? TRUSTED.ms : slowTrialMs
+    // A first comparison that has only warmed the other copy is soon repeated.
+    const isRefuted = answers > COLD_ANSWERS || trust.times > 0
+    const firstMs = sign === 'long' && isRefuted ? TRUSTED.ms : slowTrialMs
     const msMax = sign === 'long' ? TRUSTED.msMax : slowTrialMsMax
     trust.untilMs = nowMs + Math.min(msMax, firstMs * 2 ** trust.times++)
     for (const [outline, { hasStayed, elsewhereMs }] of this.#statements) {

@@ -87,7 +87,7 @@ export class ReadRecord {
     const age = this.#paces.ageAt(nowMs)
     const pace = this.#paces.at(age, peerId)
     const health = this.healthOf(nowMs, peerId)
-    if (health?.trouble?.code !== 'slow' || !health.isAvoided(nowMs)) return pace
+    if (health?.isSlow !== true || !health.isAvoided(nowMs)) return pace
     const factor = Math.max(1, (health.slowness * this.#paces.at(age, '').alone) / pace.alone)
     return { alone: factor * pace.alone, perStatement: factor * pace.perStatement }
   }
@@ -120,8 +120,8 @@ export class ReadRecord {
    */
   overdueMs(nowMs: number, peerId: string, outlines: readonly string[], queue = 1): number {
     const health = this.healthOf(nowMs, peerId)
-    const isUnwell = health !== undefined && health.state !== 'suspected'
-    const isSick = health?.state === 'sick' && health.trouble?.code !== 'slow'
+    const isUnwell = health !== undefined && health.state !== 'suspected' && !health.isSlow
+    const isSick = isUnwell && health.state === 'sick'
     const { slowRatio, slowMarginMs } = this.#options
     let expectedMs = 0
     for (const outline of outlines) {
@@ -171,14 +171,17 @@ export class ReadRecord {
     const ms = read.isHostIdle === true ? workMs : aloneMs
     const isLate = known?.isKnown === true && !isCold && isFarLonger(ms, usualMs, this.#options)
     health.distanceMs = distanceMs
+    // The reads that have left a suspect are there to be compared, and are no sign themselves.
+    const isCompared = this.unwell.size > 0 && this.#hasSuspect(nowMs)
     if (this.unwell.size > 0) {
       const answer = { outline, startedMs: nowMs - workMs, workMs, aloneMs, distanceMs }
       if (!this.#handleAnswerWhileUnwell(nowMs, peerId, answer, usualMs)) return
     }
     const lateRatio = known?.lateRatio ?? 0
-    const sign = health.ignores(nowMs, outline)
-      ? null
-      : suspicion.handleRead(nowMs, { outline, ms, isLate, lateRatio })
+    const sign =
+      isCompared || health.ignores(nowMs, outline)
+        ? null
+        : suspicion.handleRead(nowMs, { outline, ms, isLate, lateRatio })
     if (sign !== null) this.#handleSign(nowMs, read, sign, { hereMs: ms, usualMs, aloneMs })
     if (isCold && workMs > usualMs) return
     const countedMs = Math.min(aloneMs, SURPRISE_MAX * pace.alone * usualMs)
@@ -204,7 +207,10 @@ export class ReadRecord {
       return true
     }
     own.handleAnswer(nowMs, answer, usualMs)
-    if (own.state !== 'sick' && own.state !== 'suspected') this.#paces.forget(peerId)
+    // A pace that the trial belies would keep reads away from the copy that has recovered.
+    const { alone } = this.#paces.at(this.#paces.ageAt(nowMs), peerId)
+    const hasRecovered = own.state !== 'sick' && own.state !== 'suspected'
+    if (hasRecovered && answer.aloneMs < alone * usualMs) this.#paces.forget(peerId)
     return false
   }
 
@@ -215,7 +221,7 @@ export class ReadRecord {
     { hereMs, usualMs, aloneMs }: Readonly<Record<'hereMs' | 'usualMs' | 'aloneMs', number>>,
   ): void {
     const { health, suspicion } = this.#copyOf(peerId)
-    if (health.state === 'recovering' && sign === 'late')
+    if (health.state === 'recovering' && sign === 'late' && this.#maySuspect(peerId, sign))
       health.blame(nowMs, { code: 'slow', hereMs, elsewhereMs: usualMs }, outline)
     else if (this.#heeds(nowMs, peerId, sign))
       health.suspect(nowMs, sign, { code: 'slow', hereMs }, suspicion.timesMs)
@@ -225,10 +231,13 @@ export class ReadRecord {
     this.unwell.set(peerId, health)
   }
 
+  #hasSuspect(nowMs: number): boolean {
+    return [...this.unwell.keys()].some((id) => this.healthOf(nowMs, id)?.state === 'suspected')
+  }
+
   /** One copy is suspected at a time, so that the others can be compared with it. */
   #heeds(nowMs: number, peerId: string, sign: Sign): boolean {
-    for (const other of [...this.unwell.keys()])
-      if (this.healthOf(nowMs, other)?.state === 'suspected') return false
+    if (this.#hasSuspect(nowMs)) return false
     return this.#copyOf(peerId).health.heeds(nowMs, sign) && this.#maySuspect(peerId, sign)
   }
 

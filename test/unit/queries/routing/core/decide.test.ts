@@ -779,7 +779,7 @@ describe('hints', () => {
       { pinnedTo: 'self' },
       unready,
       [near],
-      'refuse ERR_OVERLOADED',
+      'refuse ERR_NOT_SERVING',
     ],
     [
       'pinnedTo a peer goes there from an idle node',

@@ -1,19 +1,18 @@
-/** Replays the decisions that the router, prices and balance of 0.5.0 made together. */
+/** Replays the decisions of 0.5.0 in which the estimate has no part. */
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { PriceRouting } from '../../../../../src/queries/routing/price-routing.ts'
 import { CONNECTION, READ, testRouter } from '../../../../support/routing.ts'
 import { lineOf, situation } from './situations.ts'
 
-it('hints, prices and other strategies choose the same copies', () => {
+it('local-only and other strategies choose the same copies', () => {
   const recorded = readFileSync(new URL('0.5.0.txt', import.meta.url), 'utf8')
     .trim()
     .split('\n')
   const compared = recorded.filter((line, seed) => {
     const given = situation(seed)
     const { local, hints, isHot, isCheap, isSession } = given
-    const isHinted = hints.localOnly || (hints.stickTo ?? hints.strategy) !== null
-    if (!isHinted && local.prices === undefined) return false
+    if (!hints.localOnly && hints.strategy === null) return false
     const { router, balance } = testRouter({ ...given, pricing: new PriceRouting(20, () => 80) })
     for (const [peerId, queue] of given.queues) Object.assign(balance.at(peerId), queue)
     const [request, costMs] = [isSession ? CONNECTION : READ, isCheap ? 0 : Infinity]
@@ -21,5 +20,5 @@ it('hints, prices and other strategies choose the same copies', () => {
     expect([seed, lineOf(plan)]).toEqual([seed, line])
     return true
   })
-  expect(compared.length).toBeGreaterThan(600)
+  expect(compared.length).toBeGreaterThan(200)
 })

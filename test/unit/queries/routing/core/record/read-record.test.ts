@@ -2,13 +2,18 @@ import { describe, expect, it } from 'vitest'
 import { createRandom } from '../../../../../../src/base/core/random.ts'
 import { parseRoutingOptions } from '../../../../../../src/queries/routing/core/options.ts'
 import { timeBeside } from '../../../../../../src/queries/routing/core/record/pace-fit.ts'
-import { ReadRecord } from '../../../../../../src/queries/routing/core/record/read-record.ts'
+import {
+  ReadRecord,
+  type AnsweredRead,
+} from '../../../../../../src/queries/routing/core/record/read-record.ts'
+
+type More = Partial<AnsweredRead> & { times?: number }
 
 /** The copy `a` has answered the statement `q` 200 times, in 10 ms each. */
 function open({ maySuspect = true, usualMs = 10 } = {}) {
   const record = new ReadRecord(parseRoutingOptions(), () => maySuspect)
   const time = { nowMs: 0 }
-  const read = (peerId: string, workMs: number, { times = 1, ...more } = {}) => {
+  const read = (peerId: string, workMs: number, { times = 1, ...more }: More = {}) => {
     for (let count = 0; count < times; count++) {
       time.nowMs += workMs + 1
       const answer = { peerId, outline: 'q', workMs, distanceMs: 0, running: 1, ...more }
@@ -121,11 +126,13 @@ describe('a copy that turns slow', () => {
   })
 
   it('is hardly ever suspected for a statement that is slow with some parameters', () => {
-    const { read, state } = open({ usualMs: 1 })
+    const { read, health, time } = open({ usualMs: 1 })
     const random = createRandom(1)
     let suspected = 0
     for (let count = 0; count < 20_000; count++) {
-      const isAway = state() !== 'healthy'
+      const isAway = health()?.isAvoided(time.nowMs) === true
+      health()?.handlePlaced(time.nowMs)
+      time.nowMs += 20
       read(isAway ? 'b' : 'a', random() < 0.15 ? 20 : 1)
       suspected += Number(isAway)
     }
