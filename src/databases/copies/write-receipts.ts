@@ -38,7 +38,7 @@ export interface Receipt {
   history: string | null
   /** Covers the writes. Null until it is known, and for good if that primary has not told it. */
   position: string | null
-  readonly run: Readonly<Run>
+  run: Readonly<Run>
 }
 
 export interface WriteReceiptsDeps {
@@ -75,13 +75,25 @@ export class WriteReceipts {
     return receipt
   }
 
-  /** The primary has ended a connection as it does when it shuts down in order. */
+  /**
+   * The primary has ended a connection as it does when it shuts down in order. It does the same for
+   * `pg_terminate_backend`, so this asks at once whether it still answers.
+   */
   handleShutdown(): void {
     const { history, clock } = this.#deps
     const last = readPosition(this.#lastPosition)
     if (last === null || historyOf(this.#lastPosition) !== history()) return
     const proof = writePosition({ ...last, lsn: last.lsn + 1n })
     this.#run.shutdown = { atMs: clock.nowMs(), proof }
+    if (this.#next === null) return
+    this.#timer?.cancel()
+    background(this.#fill(this.#next, this.#run.shutdown))
+  }
+
+  /** The primary has ended a connection as it does in a crash, so it may not send its whole log. */
+  handleCrash(): void {
+    this.#run.shutdown = null
+    this.#run = { shutdown: null }
   }
 
   #isShuttingDown({ atMs, proof }: Shutdown): boolean {
@@ -99,7 +111,7 @@ export class WriteReceipts {
     this.#timer?.cancel()
   }
 
-  /** `earlier` is the shutdown that was announced before the receipt was issued. */
+  /** `earlier` is the shutdown that was announced before this question. */
   async #fill(receipt: Receipt, earlier: Shutdown | null): Promise<void> {
     if (this.#next === receipt) this.#next = null
     this.#askedMs = this.#deps.clock.nowMs()
@@ -108,7 +120,9 @@ export class WriteReceipts {
     if ((receipt.history ??= history) !== history || position === null) return
     this.#lastPosition = receipt.position = position
     // The primary is back, or an administrator has only terminated one session.
-    if (earlier !== null && earlier === this.#run.shutdown) this.#run = { shutdown: null }
+    if (earlier === null || earlier !== this.#run.shutdown) return
+    this.#run = { shutdown: null }
+    if (this.#next !== null) this.#next.run = this.#run
   }
 }
 

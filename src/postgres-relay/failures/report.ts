@@ -19,10 +19,11 @@ export function readReport(bytes: Buffer, at: number): ReportFields {
   return reportFieldsAt(bytes, at + MESSAGE_HEAD_BYTES)
 }
 
-/** Reads the ErrorResponse with which the bytes begin; null if they begin with no whole one. */
-export function leadingError(bytes: Buffer): ReportFields | null {
+/** Reads the error or notice with which the bytes begin; null if they begin with no whole one. */
+export function leadingReport(bytes: Buffer): ReportFields | null {
   const isWhole = bytes.length >= MESSAGE_HEAD_BYTES && messageEnd(bytes, 0) <= bytes.length
-  return isWhole && bytes[0] === BackendMessage.error ? readReport(bytes, 0) : null
+  const isReport = bytes[0] === BackendMessage.error || bytes[0] === BackendMessage.notice
+  return isWhole && isReport ? readReport(bytes, 0) : null
 }
 
 /**
@@ -31,6 +32,11 @@ export function leadingError(bytes: Buffer): ReportFields | null {
  */
 export function isOrderlyEnd({ C, R }: ReportFields): boolean {
   return C === '57P01' && R === 'ProcessInterrupts'
+}
+
+/** Whether a server ends a connection for an immediate shutdown, or the death of a process. */
+export function isCrashEnd({ C, R }: ReportFields): boolean {
+  return C === '57P02' || (C === '57P01' && /^(?:quickdie|secure_read|secure_write)$/.test(R ?? ''))
 }
 
 /** Whether the server ends the connection after the error. `V` is `S` in English. */

@@ -11,7 +11,7 @@ import {
   type ServerLink,
 } from '../../engines/postgres/links/server-link.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
-import { leadingError } from '../failures/report.ts'
+import { leadingReport } from '../failures/report.ts'
 import type { Target } from './server-targets.ts'
 
 /** Refusals of a connection for writes that one for reads would not get. */
@@ -62,7 +62,7 @@ export class KeptLinks {
       ...NO_RECEIVER,
       // A server speaks unasked only to announce the end of the connection.
       handleData: (chunk) => {
-        const report = leadingError(chunk)
+        const report = leadingReport(chunk)
         if (report !== null) this.#onFatal(peerId, report)
         this.#release(peerId, 'broken')
       },

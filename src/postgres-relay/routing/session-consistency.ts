@@ -22,7 +22,7 @@ import type { ReportFields } from '../../postgres-protocol/wire/server-messages.
 import { OLDER_ROWS } from '../../query-protocol/core/older-rows.ts'
 import { laterPosition } from '../../query-protocol/core/position.ts'
 import { namesLevel, type RouteHints } from '../../sql/hints.ts'
-import { isOrderlyEnd } from '../failures/report.ts'
+import { isCrashEnd, isOrderlyEnd } from '../failures/report.ts'
 import type { TakeRequest } from '../links/server-targets.ts'
 import type { Request } from '../request.ts'
 import { marksOf } from '../state/statement-text.ts'
@@ -362,8 +362,9 @@ export class SessionConsistency {
   /** A server has ended one of the session's connections with this error. */
   handleFatal(peerId: string, report: ReportFields): void {
     const { owner } = this.#place
-    if (isOrderlyEnd(report) && peerId === owner.primary?.peerId)
-      owner.reads.receipts.handleShutdown()
+    if (peerId !== owner.primary?.peerId) return
+    if (isOrderlyEnd(report)) owner.reads.receipts.handleShutdown()
+    else if (isCrashEnd(report)) owner.reads.receipts.handleCrash()
   }
 
   /** The server has answered everything, and no transaction is open. */

@@ -8,9 +8,11 @@ import { VirtualClock } from '../../../support/clock.ts'
 
 /**
  * - `write`: the primary tells its position, 7/1/0/50, afterwards. `last`: it does not.
- * - `carry`: the session brings that position. `shutdown`, `pause`: the node learns of one.
+ * - `carry`: the session brings that position.
+ * - `shutdown`, `crash`, `pause`: the node learns of one.
+ * - `terminate`: amid writes, an administrator ends a different session, as a shutdown would.
  */
-type Step = 'write' | 'last' | 'carry' | 'shutdown' | 'pause' | 'wait'
+type Step = 'write' | 'last' | 'carry' | 'shutdown' | 'crash' | 'terminate' | 'pause' | 'wait'
 
 /** Returns what the session is told once the primary is at `next`, and has the old log to `end`. */
 async function toldAfter(steps: readonly Step[], next: string, end: number): Promise<string[]> {
@@ -37,8 +39,13 @@ async function toldAfter(steps: readonly Step[], next: string, end: number): Pro
     if (step === 'write' || step === 'last') positions.handleAnswer(owner(), true)
     else if (step === 'carry') await positions.take(position, signal)
     else if (step === 'shutdown') receipts.handleShutdown()
+    else if (step === 'crash') receipts.handleCrash()
     else if (step === 'pause') pauses++
-    await clock.pass(step === 'wait' ? 60_000 : 200)
+    else if (step === 'terminate') {
+      positions.handleAnswer(owner(), true)
+      receipts.handleShutdown()
+    }
+    await clock.pass(step === 'wait' ? 60_000 : step === 'terminate' ? 5 : 200)
   }
   position = next
   isSilent = false
@@ -59,6 +66,20 @@ it.each<[string, Step[], string, number, string[]]>([
   ['a clean switchover', ['write', 'last', 'shutdown'], PROMOTED, 0x80, []],
   ['one that cuts off a write', ['write', 'shutdown', 'last'], PROMOTED, 0x80, []],
   ['one to a replica that was cut off', ['write', 'last', 'shutdown'], PROMOTED, 0x50, ['warning']],
+  [
+    'a termination, and a silent crash',
+    ['write', 'terminate', 'last'],
+    PROMOTED,
+    0x80,
+    ['warning'],
+  ],
+  [
+    'a shutdown that ends in a crash',
+    ['write', 'shutdown', 'last', 'crash'],
+    PROMOTED,
+    0x80,
+    ['warning'],
+  ],
   ['a restart, and a crash', ['write', 'shutdown', 'write', 'last'], PROMOTED, 0x80, ['warning']],
   [
     'a restart, and a late crash',
