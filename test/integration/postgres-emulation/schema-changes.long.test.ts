@@ -552,8 +552,14 @@ it("shows a comment in DuckDB's lists, while the port still reads the record", a
     'duckdb_tables.comment FROM duckdb_tables()',
     'comment FROM (FROM duckdb_tables())',
     'table_comment FROM information_schema.tables',
+    'tables.table_comment FROM (SELECT t.* FROM information_schema.tables t) tables',
   ])
     expect.soft(await own(`SELECT ${source} WHERE table_name = 'children'`), source).toBe('mine')
+  for (const sql of [
+    "SELECT count(comment) FROM duckdb_tables() WITH ORDINALITY WHERE table_name = 'children'",
+    'WITH a AS (SELECT 2), duckdb_tables AS (SELECT 1) SELECT * FROM duckdb_tables',
+  ])
+    expect.soft(await own(sql), sql).toBe('1')
   const atFollower = '/*+ rdb: local-only */ SELECT DISTINCT comment FROM duckdb_tables()'
   await expect
     .poll(() => own(atFollower, forwarding), { timeout: 20_000 })

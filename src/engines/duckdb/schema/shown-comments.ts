@@ -20,6 +20,14 @@ const PORT_LOOKUPS = [
 /** A statement that names a list more often stays as it is, which bounds the work. */
 const USES_MAX = 256
 
+/** The words that may follow an item of FROM, and are not its alias. */
+const AFTER_ITEM: ReadonlySet<string> = new Set(
+  `where group having window qualify order limit offset fetch for union intersect except select on
+  using join inner left right full cross natural asof positional semi anti tablesample pivot unpivot`.split(
+    /\s+/,
+  ),
+)
+
 const LISTS = [
   {
     name: 'duckdb_tables',
@@ -90,9 +98,14 @@ function listAt(
   if (qualifiers.some((at) => textAt(at - 1) === '.')) return null
   const isCall = textAt(last + 1) === '(' && textAt(last + 2) === ')'
   // Without parentheses, the bare name may be a column or a query of WITH.
-  const isOwnName = textAt(first - 1) === ',' || uses.some((at) => textAt(at - 1) === 'with')
+  const isDefined = (at: number): boolean =>
+    textAt(at - 1) === 'with' || (textAt(at + 1) === 'as' && textAt(at + 2) === '(')
+  const isOwnName = textAt(first - 1) === ',' || uses.some(isDefined)
   if (!isCall && path === list.name && isOwnName) return null
   if (isCall) last += 2
-  const hasAlias = ['as', list.name].includes(textAt(last + 1))
+  // Only a function can have WITH ORDINALITY.
+  if (textAt(last + 1) === 'with') return null
+  const kind = tokens[last + 1]?.kind
+  const hasAlias = kind === 'name' || (kind === 'word' && !AFTER_ITEM.has(textAt(last + 1)))
   return { list, end: tokens[last]?.end ?? 0, needsAlias: qualifiers.length > 0 && !hasAlias }
 }
