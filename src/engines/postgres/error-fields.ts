@@ -118,3 +118,10 @@ export function locationAt(sql: string, characters: number): Record<string, numb
   const before = sql.slice(0, position)
   return { position, line: before.split('\n').length, column: position - before.lastIndexOf('\n') }
 }
+
+/** Whether a replica has refused `pg_current_wal_lsn()`. */
+export function isRefusedLogEnd(error: unknown): boolean {
+  return (
+    codeOf(error) === '55000' && (error as { routine?: string }).routine === 'pg_current_wal_lsn'
+  )
+}

@@ -22,7 +22,7 @@ import { rolesMismatch, type RoleLogin } from './connections/role-login.ts'
 import { RoleVerifiers } from './connections/role-verifiers.ts'
 import { TimelineCheck } from './connections/timeline-check.ts'
 import type { PostgresEngine, PostgresOptions, ServerRole } from './engine-options.ts'
-import { codeOf } from './error-fields.ts'
+import { codeOf, isRefusedLogEnd } from './error-fields.ts'
 import type { CommitQuestion, Commits } from './commits/recent-commits.ts'
 import type { StandbysAnswer } from './commits/standbys.ts'
 import { PostgresFailover } from './failover.ts'
@@ -482,6 +482,9 @@ export class Engine implements PostgresEngine {
   }
 
   async #explain(error: unknown, { request, ...run }: FailedRequest): Promise<MeshError> {
+    // A check of a server stays at a replica, and may still ask for the end of the log.
+    if (run.access === 'read' && isRefusedLogEnd(error))
+      return primaryReadError(request.isReadOnly === true ? 'read-only client' : 'client')
     // Poll now, so that the next query finds the server marked as down, or as a replica. If it is
     // known to be down, a poll would only delay the retry of a read on another copy.
     const mayPoll = run.access === 'write' || this.isReady()

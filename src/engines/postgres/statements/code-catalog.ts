@@ -118,8 +118,12 @@ export class CodeCatalog {
     const { map } = this
     if (map === null || (effects & ACTS) !== 0 || !this.checksServer(used)) return false
     const volatile = used.functions.map(nameOf).filter((name) => map.isVolatile(name))
-    const asksRecovery = (name: string): boolean => map.subjectsOf([`${name}(`]).has('recovery')
-    return volatile.length > 0 && volatile.every(asksRecovery)
+    const isCheck = (name: string): boolean => {
+      const asked = map.subjectsOf([`${name}(`])
+      // A function that raises an error may ask only to make sure that it runs at the primary.
+      return asked.has('recovery') && !asked.has('refusal')
+    }
+    return volatile.length > 0 && volatile.every(isCheck)
   }
 
   /** Whether a read shows only the state of its server, which may therefore lag. */

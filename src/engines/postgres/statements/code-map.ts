@@ -73,6 +73,7 @@ const SUBJECTS: Readonly<Record<Subject, number>> = {
   age: 1 << 24,
   transactions: 1 << 25,
   data: 1 << 26,
+  refusal: 1 << 27,
 }
 const EFFECTS = SUBJECTS.recovery - 1
 
@@ -137,6 +138,7 @@ const CLOCK =
 /** Computed SQL may do anything. */
 const TRANSACTION_STATE = /\b(?:set_config|set\s+local|execute|refcursor|open\s+\S+\s+for)\b/i
 const COMPUTED_SQL = /\bexecute\b/i
+const REFUSES = /\b(?:assert\s|raise\b(?!\s+(?:debug|log|info|notice|warning)\b))/i
 const TIES = Effect.readsNow | Effect.readsClock | Effect.tiesTransaction
 /** Built-in settings that any role may read. Those that change its rights come last. */
 const CONTEXT_SETTINGS = ['search_path', 'session_authorization', 'role']
@@ -215,6 +217,7 @@ export class CodeMap {
       this.#add(key, stateShownBy(code))
       if (showsXidAge(code)) this.#add(key, Effect.asksPrimary | SUBJECTS.age)
       if (COMPUTED_SQL.test(code)) this.#add(key, SUBJECTS.data)
+      if (REFUSES.test(code)) this.#add(key, SUBJECTS.refusal)
       if (code === RETURNS_CURSOR) this.#add(key, Effect.asksOwnServer)
       const used = namesIn(code)
       for (const [, field = ''] of code.toLowerCase().matchAll(FIELD))

@@ -41,6 +41,11 @@ const FILE_FUNCTION = builtIn(`
   pg_tablespace_* pg_available_extension* pg_extension_update_paths`)
 const FILE_VIEW = builtIn('pg_available_extensions pg_available_extension_versions')
 
+/** Functions that read the catalog, so that a lagging replica may miss a new object. */
+const CATALOG_FUNCTION = builtIn(
+  'to_reg* has_*_privilege pg_has_role obj_description col_description pg_get_*def',
+)
+
 /** Settings that show whether the server is a replica. */
 export const ROLE_SETTING = /transaction_read_only|in_hot_standby/i
 
@@ -81,13 +86,16 @@ export function monitorsServer(tables: readonly string[], functions: readonly st
   return (asksState || asksOnlyAges) && tables.every((name) => CATALOG.test(name))
 }
 
-/** What a built-in function or a relation adds to the questions of `monitorsServer`. */
-export type Subject = 'recovery' | 'state' | 'catalog' | 'age' | 'transactions' | 'data'
+/**
+ * What a built-in function or a relation adds to the questions of `monitorsServer`. `refusal` is
+ * stored code that raises an error of its own.
+ */
+export type Subject = 'recovery' | 'state' | 'catalog' | 'age' | 'transactions' | 'data' | 'refusal'
 
 export function subjectOfFunction(name: string): Subject | null {
   if (isPrimaryFunction(name)) return AGE.test(name) ? 'age' : 'transactions'
   if (STATE_FUNCTION.test(name)) return RECOVERY.test(name) ? 'recovery' : 'state'
-  return FILE_FUNCTION.test(name) ? 'catalog' : null
+  return FILE_FUNCTION.test(name) || CATALOG_FUNCTION.test(name) ? 'catalog' : null
 }
 
 export function subjectOfRelation(name: string): Subject {

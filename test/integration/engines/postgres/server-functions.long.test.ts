@@ -65,6 +65,12 @@ const SCHEMA = `CREATE TABLE notes AS SELECT now() AS at;
   CREATE FUNCTION probe() RETURNS pg_lsn LANGUAGE plpgsql AS 'BEGIN RETURN ${LOG_END}; END';
   CREATE FUNCTION poll() RETURNS text STABLE LANGUAGE sql
     AS 'SELECT concat(pg_is_in_recovery(), pg_current_snapshot()) FROM notes';
+  CREATE FUNCTION guard() RETURNS bool LANGUAGE plpgsql
+    AS $$BEGIN IF pg_is_in_recovery() THEN RAISE 'a standby'; END IF; RETURN true; END$$;
+  CREATE FUNCTION is_migrated() RETURNS bool LANGUAGE sql
+    AS $$SELECT to_regclass('migrations') IS NOT NULL AND pg_is_in_recovery() IS NOT NULL$$;
+  CREATE VIEW log_and_sessions AS
+    SELECT pg_current_wal_lsn() AS lsn, (SELECT count(*) FROM pg_stat_activity);
   CREATE VIEW noted_health AS SELECT lsn FROM health, notes`
 const PORT = 'SELECT inet_server_port() AS port'
 const AT_PRIMARY = [
@@ -78,6 +84,7 @@ const AT_PRIMARY = [
   ', horizon()::text',
   ', oldest()',
   ', poll()',
+  ', guard()',
   ' FROM health, notes',
   ...['seen', 'ages', 'fates', 'nested', 'noted_health'].map((view) => ` FROM ${view}`),
 ]
@@ -207,6 +214,12 @@ describe.skipIf(postgresBin === null)('the functions of PostgreSQL', () => {
     expect(await libraryOf('second')(PORT + rest)).toBe(replica.port)
   })
 
+  it('leave a check to the primary if the replica refuses it', async () => {
+    const sql = `${PORT}, lsn::text FROM log_and_sessions`
+    for (const ask of [await connectTo('second'), libraryOf('second'), httpOf('second')])
+      expect(await ask(sql)).toBe(primary.port)
+  })
+
   it('describe a replica that lags, also in a stored check', async () => {
     const ask = await connectTo('second')
     await replica.sql('SELECT pg_wal_replay_pause()')
@@ -217,6 +230,8 @@ describe.skipIf(postgresBin === null)('the functions of PostgreSQL', () => {
       const lsn = await ask(`SELECT c::text AS port FROM (SELECT ${check}) AS one (c)`)
       expect([check, lsn]).toEqual([check, await replica.sql('SELECT pg_last_wal_replay_lsn()')])
     }
+    await ask('CREATE TABLE migrations ()')
+    expect(await ask('SELECT is_migrated() AS port')).toBe(true)
   })
 
   it('leave SET temp_buffers at a replica only if a hint rules the primary out', async () => {
