@@ -304,6 +304,13 @@ export class Engine implements PostgresEngine {
     return this.isReady() ? null : unreachableError(this.database, this.#watch)
   }
 
+  /** Any open connection may run a read or become free for one, so it rules out a stall. */
+  stall(): 'no-connection' | null {
+    const reader = this.#reader?.pool
+    if (this.#pool.size > 0 || (reader !== undefined && reader.size > 0)) return null
+    return this.#pool.isRefused || reader?.isRefused === true ? 'no-connection' : null
+  }
+
   dataVersion(): Promise<string | null> {
     // The snapshot of a Citus server does not change with commits on the other servers.
     return this.#citus.membership === null ? this.#watch.dataVersion() : Promise.resolve(null)

@@ -41,7 +41,6 @@ const CONNECTION_LOST = new Set([
 ])
 /** The error of `pg` and of `ServerSession` for a query on a connection that had already closed. */
 const NEVER_SENT = /is not queryable$/
-const TOO_MANY = new Set(['53300', '53400'])
 /** A wrong role or password, a missing database or right, or no free connection. */
 const LOGIN_REFUSED = /^(?:28...|3D000|42501|53300)$/
 
@@ -88,7 +87,8 @@ export function meshErrorOf(error: unknown, run: FailedRun): MeshError {
   if (run.aborted && !isInDoubt) return cancelledError()
   const code = codeOf(error)
   const message = textOf(error)
-  if (TOO_MANY.has(code))
+  // A running statement gets 53400 for a limit such as temp_file_limit.
+  if (code === '53300' || (code === '53400' && run.isConnecting === true))
     return new MeshError(
       'ERR_OVERLOADED',
       `the database server takes no more connections: ${message}`,

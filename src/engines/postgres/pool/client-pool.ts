@@ -35,6 +35,8 @@ const WAITING_MAX = 10_000
  * become free; while others have them all; and the same at the limit of a role or database.
  */
 const FULL_MS = { shared: 30_000, server: 10_000, limit: 2_000 } as const
+/** A server counts as full for this long after a refusal. Callers that wait try more often. */
+const REFUSAL_REMEMBERED_MS = 1_000
 
 /** Logins in a row that may reach other servers behind the watched one's address. */
 const STRAY_LOGINS_MAX = 16
@@ -73,6 +75,8 @@ export class ClientPool implements BudgetMember {
   readonly #waits = new Map<(error: MeshError) => void, PoolUse>()
   #timer: NodeJS.Timeout | undefined
   #hasWarned = false
+  /** When the server last refused a connection as full; null if it has given one since. */
+  #refusedMs: number | null = null
   sessions: BudgetMember['sessions'] = null
   /** Returns the `defaults` of a login, if they were read a moment ago. */
   knownDefaults: () => string | null = () => null
@@ -103,6 +107,11 @@ export class ClientPool implements BudgetMember {
 
   get size(): number {
     return this.#open.size
+  }
+
+  /** Whether the server has just refused a connection as full. */
+  get isRefused(): boolean {
+    return this.#refusedMs !== null && performance.now() - this.#refusedMs < REFUSAL_REMEMBERED_MS
   }
 
   /** The pool's connections, including those that are closing. */
@@ -176,7 +185,8 @@ export class ClientPool implements BudgetMember {
         if (isFull(error)) {
           const limit = this.limits.refusedBy(error as pg.DatabaseError, user, group)
           this.budget.handleRefused(slot, limit)
-          refusedMs ??= performance.now()
+          this.#refusedMs = performance.now()
+          refusedMs ??= this.#refusedMs
           if (performance.now() - refusedMs < this.#patienceMs(limit)) continue
           throw role === undefined ? error : verdictOf(error)
         }
@@ -366,6 +376,7 @@ export class ClientPool implements BudgetMember {
     if (roleId === null && !on.hasFormats && on.showsFormats) this.#alikeDefaults = defaults
     if (roleId === null) this.limits.names = { user, database: client.database ?? '' }
     this.limits.isDirect = on.isDirect
+    this.#refusedMs = null
     this.#open.set(slot, on)
     client.on('end', () => background(on.close()))
     this.budget.occupants.set(slot, on)

@@ -1,5 +1,9 @@
 /** What people read of a PostgreSQL server's errors, at the node beside it and at another one. */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { rm, truncate, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { faultOf } from '../../../../src/engines/copy-faults.ts'
+import { connect } from '../../../../src/index.ts'
 import { type NodeProcess, TestMesh, until } from '../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 
@@ -64,5 +68,48 @@ describe.skipIf(postgresBin === null)('errors of a PostgreSQL server', () => {
     )
     for (const expected of ['{"n":1}\n', '{"n":2}\n'])
       expect((await entry.rdb(['db:query', 'users', 'SELECT n FROM next'])).stdout).toBe(expected)
+  })
+
+  it('tell the faults of a copy from those of the statement, also at a peer', async () => {
+    await primary.sql('CREATE DATABASE broken')
+    await primary.sql('ALTER DATABASE broken SET temp_file_limit = 0')
+    const sql = (text: string): Promise<string> => primary.sql(text, 'broken')
+    const fileOf = async (name: string): Promise<string> =>
+      join(primary.data, (await sql(`SELECT pg_relation_filepath('${name}')`)).trim())
+    for (const name of ['lost', 'garbled', 'cut'])
+      await sql(`CREATE TABLE ${name} AS SELECT generate_series(1, 5000) AS id`)
+    // The server writes a new index past its cache, and so does VACUUM FULL with a table.
+    await sql('VACUUM FULL lost, garbled')
+    await sql('CREATE INDEX by_id ON cut (id)')
+    await sql('CHECKPOINT')
+    const [lost, garbled, index] = [
+      await fileOf('lost'),
+      await fileOf('garbled'),
+      await fileOf('by_id'),
+    ]
+    await primary.stop('fast')
+    await rm(lost)
+    await writeFile(garbled, Buffer.alloc(8192, 0x77))
+    await truncate(index, 16_384)
+    await primary.start()
+    const registered = await beside.rdb(['db:register', 'broken', primary.url('broken')])
+    expect(registered).toMatchObject({ code: 0 })
+    await until(
+      'a read',
+      async () => (await entry.rdb(['db:query', 'broken', 'SELECT 1'])).code === 0,
+    )
+
+    for (const { dataDir } of [beside, entry]) {
+      const client = await connect({ dataDir })
+      onTestFinished(() => client.close())
+      const faultIn = (text: string): Promise<unknown> =>
+        client.query(text, { database: 'broken' }).then(() => 'answered', faultOf)
+      expect(await faultIn('SELECT count(*) FROM lost')).toBe('damaged')
+      expect(await faultIn('SELECT count(*) FROM garbled')).toBe('damaged')
+      expect(await faultIn('SELECT id FROM cut WHERE id = 4999')).toBe('damaged')
+      expect(await faultIn('SELECT count(*) FROM generate_series(1, 1000000)')).toBe('no-disk')
+      expect(await faultIn('SELECT * FROM nowhere')).toBeNull()
+      expect(await faultIn('SELECT 1 / 0')).toBeNull()
+    }
   })
 })
