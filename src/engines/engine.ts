@@ -150,7 +150,7 @@ export interface QueryEngine {
   refusal?(): MeshError | null
   /**
    * Why a ready engine cannot begin or answer any read at the moment; null if it can. Reads then go
-   * to other copies if there are any, and otherwise wait. Called for each read, so it must be cheap.
+   * to other copies if there are any, and otherwise wait. Called for each read: keep it cheap.
    */
   stall?(): 'frozen' | 'no-connection' | null
   /** Why a copy that is ready does not catch up with its primary; null if it does. */
@@ -204,9 +204,10 @@ export interface QueryEngine {
   readonly confirmRead?: ((signal: AbortSignal) => Promise<boolean>) | undefined
   /**
    * Classifies a statement with the engine's own parser. When in doubt, it is a write.
+   * @param mayGiveUp asked while the parser is frozen; true ends the wait with ERR_NOT_SERVING
    * @throws MeshError ERR_SQL when the text does not parse or has more than one statement
    */
-  classify(sql: string, signal?: AbortSignal): Promise<Access>
+  classify(sql: string, signal?: AbortSignal, mayGiveUp?: () => boolean): Promise<Access>
   /**
    * Tables that a statement reads, from its last classification; empty when that is forgotten. For
    * statistics, not for access control.

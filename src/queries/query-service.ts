@@ -5,6 +5,8 @@
 import { MeshError, notStarted } from '../base/errors.ts'
 import { shownLevel } from '../databases/copies/read-positions.ts'
 import type { EngineUses } from '../databases/local/uses.ts'
+import { faultOf } from '../engines/copy-faults.ts'
+import { misjudgedReadError } from '../engines/engine-errors.ts'
 import { readOnlyError, type QueryEngine } from '../engines/engine.ts'
 import { relayDecision } from '../mesh/latency/core/relay-decision.ts'
 import {
@@ -12,6 +14,7 @@ import {
   checkDatabase,
   type ClientRights,
 } from '../query-protocol/core/client-rights.ts'
+import { isDescription } from '../query-protocol/description.ts'
 import type { EngineResult } from '../query-protocol/results/encoded-result.ts'
 import type {
   ExplainRequest,
@@ -23,6 +26,7 @@ import type { QueryRequest, RouteReport, TransactionStep } from '../query-protoc
 import { namesPlace, type RouteHints } from '../sql/hints.ts'
 import { mayCommit } from '../query-protocol/write-outcome.ts'
 import { readHints } from '../sql/hint-comments.ts'
+import { looksLikeRead } from '../sql/statements.ts'
 import type { AdmissionDriver } from './admission/admission-driver.ts'
 import { executeAdmitted } from './admission/admitted-run.ts'
 import { onlyDatabase } from './only-database.ts'
@@ -204,7 +208,12 @@ export class QueryService {
     const access = found === 'unknown' && this.#isForPrimary(request, hints) ? 'write' : found
     const priority = hints.priority ?? request.priority
     watch?.handleClassified(access, priority)
-    if (rights !== null) checkAccess(rights, found)
+    const isInDoubt = rights?.writes === false && found === 'unknown' && engine !== undefined
+    if (rights !== null)
+      checkAccess(
+        rights,
+        isInDoubt ? await this.#classifyForRights(engine, request, signal) : found,
+      )
     const tables = isEntry ? (engine?.tablesOf?.(sql) ?? []) : []
     // Part of the reads of a hot table goes to peers.
     const isHot =
@@ -338,6 +347,7 @@ export class QueryService {
       visited,
     }: Pick<QueryRequest, 'database' | 'sql' | 'access' | 'visited'>,
     signal: AbortSignal,
+    mayLeave = visited.length === 0,
   ): Promise<QueryRequest['access']> {
     const { uses, classifyUnserved } = this.#deps
     const { catalogEngine } = this.#deps.databases.get(database)
@@ -349,12 +359,21 @@ export class QueryService {
         ? access
         : await classifyUnserved(database, sql)
     }
+    const mayGiveUp = (): boolean =>
+      mayLeave &&
+      access !== 'write' &&
+      this.#deps.databases.get(database).remoteEngineKinds().size > 0 &&
+      (looksLikeRead(sql) || isDescription(sql))
     uses?.handleStart(database, 'queries')
     try {
-      const found = await engine.classify(sql, signal)
+      const found = await engine.classify(sql, signal, mayGiveUp)
       if (found === 'write' && engine.isReadOnly === true) throw readOnlyError(engine)
       return found
     } catch (error) {
+      // The parser is frozen or damaged, so the copy that gets the statement judges it.
+      const fault = faultOf(error)
+      if (fault === 'frozen' || (fault !== null && engine.isReady() && mayGiveUp()))
+        return isDescription(sql) ? 'read' : 'unknown'
       // A DuckDB file that cannot be opened has no parser. Another copy may run the query.
       if (!(error instanceof MeshError) || error.code !== 'ERR_DATABASE_PATH') throw error
       if (engine.isReady()) throw error
@@ -365,6 +384,16 @@ export class QueryService {
     } finally {
       uses?.handleEnd(database, 'queries')
     }
+  }
+
+  /** A peer would run a write, so a read-only client needs the verdict of a parser on this node. */
+  async #classifyForRights(
+    engine: QueryEngine,
+    request: QueryRequest,
+    signal: AbortSignal,
+  ): Promise<QueryRequest['access']> {
+    const found = await this.#deps.classifyUnserved(request.database, request.sql)
+    return found === 'read' ? found : await this.#classify(engine, request, signal, false)
   }
 
   async #runHere(
@@ -379,6 +408,13 @@ export class QueryService {
     const engine = this.#engineOf(database)
     if (engine === undefined)
       throw notStarted('ERR_NOT_SERVING', `${self.name} does not serve ${database}`)
+    if (access === 'unknown') {
+      // A write is placed again as one, which checks the client's rights.
+      if ((await this.#classify(engine, request, signal, false)) !== 'read')
+        throw misjudgedReadError(database, engine.role)
+      const read = { ...request, access: 'read' } as const
+      return await this.#runHere(read, { placed, rights, client }, route, position)
+    }
     const isRead = access === 'read'
     const session = request.visited.length === 0 ? hints.session : null
     const noteWrite = (): void => {

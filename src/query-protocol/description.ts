@@ -27,6 +27,11 @@ export function toDescription(sql: string): string {
   return `PREPARE ${DESCRIPTION_NAME} AS ${sql}`
 }
 
+/** Whether `toDescription` has made this text. No engine runs the statement in it. */
+export function isDescription(sql: string): boolean {
+  return sql.startsWith(toDescription(''))
+}
+
 export function encodeDescription({ parameters, columns }: StatementDescription): EngineResult {
   const layout = { kind: 'struct' } as const
   const header = encodeColumnsHeader([

@@ -83,6 +83,10 @@ export class ReplicatedEngine implements QueryEngine {
     return this.replica.unready ?? this.replica.engine?.refusal() ?? null
   }
 
+  stall(): 'frozen' | null {
+    return this.replica.engine?.stall() ?? null
+  }
+
   problem(): MeshError | null {
     return this.replica.follower?.problem ?? null
   }
@@ -102,8 +106,10 @@ export class ReplicatedEngine implements QueryEngine {
     return (await this.replica.engine?.mayVary(sql, signal)) ?? true
   }
 
-  classify(sql: string, signal?: AbortSignal): Promise<Access> {
-    return (this.#servedEngine ?? this.#parser).classify(sql, signal).catch(this.#handleError)
+  classify(sql: string, signal?: AbortSignal, mayGiveUp?: () => boolean): Promise<Access> {
+    return (this.#servedEngine ?? this.#parser)
+      .classify(sql, signal, mayGiveUp)
+      .catch(this.#handleError)
   }
 
   tablesOf(sql: string): readonly string[] {

@@ -22,6 +22,7 @@ import type { Log } from '../../base/log.ts'
 import { QueryConnections } from '../../query-protocol/client/connections.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
+import { FreezeCheck } from './freeze-check.ts'
 import { retryLimitMs, setWatchdog } from '../../base/process/watchdog.ts'
 
 export interface EngineProcessDeps {
@@ -44,7 +45,8 @@ const START_TIMEOUT_MS = 30_000
 /** Timeout for closing the databases. DuckDB finishes any remaining writes at its next start. */
 const CLOSE_TIMEOUT_MS = 10_000
 const WATCH_INTERVAL_MS = 250
-const PING_AFTER_MS = 1_000
+/** The watchdog starts after this time without a message. */
+const SILENT_MS = 1_000
 /** A process that does not respond for this long, without waits for a CPU, is killed. */
 const HUNG_MS = 15_000
 /** Connections outwait the watchdog, which alone judges the process. */
@@ -83,6 +85,11 @@ export class EngineProcess {
   #lastUsedMs: number
   #watch: Timer | null = null
   #answeredMs: number
+  /** Whether the process has sent nothing since the last ping. */
+  #isPinged = false
+  /** Whether the process has got work since the last check. */
+  #wasEntered = false
+  readonly #freeze = new FreezeCheck()
   /** The watchdog of the start, or of a ping that has no answer yet. */
   #watchdog: Timer | null
   #reason: EndReason | null = null
@@ -158,6 +165,11 @@ export class EngineProcess {
 
   get isEnded(): boolean {
     return this.#isEnded || this.#reason !== null
+  }
+
+  /** Whether the process neither answers nor computes, as 750 ms after SIGSTOP. */
+  get isFrozen(): boolean {
+    return this.#freeze.isFrozen
   }
 
   /** Infinity while a query or command is running. */
@@ -237,13 +249,15 @@ export class EngineProcess {
 
   /** Marks the process as used, until the returned function is called. */
   enter(): () => void {
-    if (this.#users++ === 0) this.#startWatch()
+    this.#users++
+    this.#wasEntered = true
+    if (this.#watch === null) this.#startWatch()
     let isIn = true
     return () => {
       if (!isIn) return
       isIn = false
       this.#lastUsedMs = this.#deps.clock.nowMs()
-      if (--this.#users === 0) this.#watch?.cancel()
+      this.#users--
     }
   }
 
@@ -277,6 +291,8 @@ export class EngineProcess {
 
   #handleMessage(message: FromEngine, handleReady: () => void): void {
     this.#answeredMs = this.#deps.clock.nowMs()
+    this.#isPinged = false
+    this.#freeze.handleAnswer()
     if (this.#hasStarted || message.kind === 'ready') {
       this.#watchdog?.cancel()
       this.#watchdog = null
@@ -310,12 +326,16 @@ export class EngineProcess {
     rm(this.#deps.socketPath, { force: true }).catch(() => undefined)
   }
 
+  /** The watch outlasts the work, because reads leave a frozen process before it is replaced. */
   #startWatch(): void {
     this.#answeredMs = this.#deps.clock.nowMs()
     const schedule = (): void => {
       this.#watch = this.#deps.clock.setTimer(WATCH_INTERVAL_MS, () => {
-        if (this.isEnded || this.#users === 0) return
-        this.#checkAnswers()
+        const isNeeded = this.#users > 0 || this.#wasEntered || this.#isPinged
+        this.#wasEntered = false
+        this.#watch = null
+        if (this.isEnded || !isNeeded) return
+        if (this.#hasStarted) this.#checkAnswers()
         background(this.#checkMemory())
         schedule()
       })
@@ -324,10 +344,16 @@ export class EngineProcess {
   }
 
   #checkAnswers(): void {
-    const silentMs = this.#deps.clock.nowMs() - this.#answeredMs
-    if (this.#watchdog !== null || silentMs <= PING_AFTER_MS) return
-    this.#watchdog = this.#killAfter(HUNG_MS, 'did not answer for')
-    this.#child.send({ id: 0, command: 'ping', value: null }, () => undefined)
+    const { clock } = this.#deps
+    if (!this.#isPinged) {
+      this.#isPinged = true
+      this.#child.send({ id: 0, command: 'ping', value: null }, () => undefined)
+      return
+    }
+    const use = this.pid === undefined ? undefined : clock.cpuUseOf?.(this.pid)
+    this.#freeze.handleSilence(use ?? { state: 'unknown', loadPerCpu: 0 })
+    if (clock.nowMs() - this.#answeredMs > SILENT_MS)
+      this.#watchdog ??= this.#killAfter(HUNG_MS, 'did not answer for')
   }
 
   /**

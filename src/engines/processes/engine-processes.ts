@@ -10,8 +10,10 @@ import type { DatabaseToOpen } from './messages.ts'
 import { type MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
+import { faultOf } from '../copy-faults.ts'
 import type { Access } from '../engine.ts'
 import { type EndReason, EngineProcess, STOPPED } from './engine-process.ts'
+import { unlessFrozen } from './unless-frozen.ts'
 
 export interface EngineProcessesDeps {
   /** The node's own socket. The sockets of the engines are created beside it. */
@@ -63,6 +65,8 @@ export class EngineProcesses {
   readonly #isolated = new Set<string>()
   readonly #processes = new Set<EngineProcess>()
   #shared: EngineProcess | null = null
+  /** Classifies statements while the shared process is frozen. */
+  #standIn: EngineProcess | null = null
   /** A process that was started ahead, and has no use yet. */
   #spare: EngineProcess | null = null
   #failedStarts: { readonly count: number; readonly atMs: number; readonly error: unknown } | null =
@@ -159,8 +163,22 @@ export class EngineProcesses {
 
   /** Classifies statements without a database, so it knows only DuckDB's built-in functions. */
   readonly classifier = {
-    classify: async (sql: string): Promise<Access> =>
-      (await this.#sharedProcess().ask('classify', { database: null, sql })).access,
+    classify: async (sql: string): Promise<Access> => {
+      const askAt = async (process: EngineProcess): Promise<Access> =>
+        (await process.ask('classify', { database: null, sql })).access
+      const shared = this.#sharedProcess()
+      try {
+        return await unlessFrozen(
+          this.#deps.clock,
+          () => shared.isFrozen,
+          () => askAt(shared),
+        )
+      } catch (error) {
+        if (faultOf(error) !== 'frozen') throw error
+        if (this.#standIn === null || this.#standIn.isEnded) this.#standIn = this.#start()
+        return await askAt(this.#standIn)
+      }
+    },
     close: (): Promise<void> => Promise.resolve(),
   }
 

@@ -40,6 +40,7 @@ import { setWatchdog } from '../../base/process/watchdog.ts'
 import { outlineSql } from '../../sql/outline.ts'
 import { runnerOf } from '../own-statements.ts'
 import { StoredDefinitions } from './stored-definitions.ts'
+import { unlessFrozen } from './unless-frozen.ts'
 
 export interface RemoteEngineDeps {
   readonly processes: EngineProcesses
@@ -172,11 +173,19 @@ export class RemoteEngine implements QueryEngine {
     return this.#readiness.refusal
   }
 
+  stall(): 'frozen' | null {
+    return this.#deps.processes.openIn(this.#key)?.isFrozen === true ? 'frozen' : null
+  }
+
   onChange(listener: () => void): () => void {
     return this.#readiness.onChange(listener)
   }
 
-  async classify(sql: string, signal: AbortSignal = noSignal): Promise<Access> {
+  async classify(
+    sql: string,
+    signal: AbortSignal = noSignal,
+    mayGiveUp?: () => boolean,
+  ): Promise<Access> {
     // Queries must not add attempts to open the file.
     const refusal = this.refusal()
     if (refusal !== null) throw refusal
@@ -190,10 +199,13 @@ export class RemoteEngine implements QueryEngine {
     }
     const schemaWrites = this.#schemaWrites
     // Parsing alone can end the process.
-    const found = await this.#runSafely({ sql, parameters: [] }, 'read', signal, async () => {
-      const value = await this.#ask('classify', { database: this.#key, sql }, signal)
-      return { value, ended: Promise.resolve() }
-    })
+    const parse = (): Promise<Classified> =>
+      this.#runSafely({ sql, parameters: [] }, 'read', signal, async () => {
+        const value = await this.#ask('classify', { database: this.#key, sql }, signal)
+        return { value, ended: Promise.resolve() }
+      })
+    const givesUp = (): boolean => this.stall() !== null && mayGiveUp?.() === true
+    const found = await unlessFrozen(this.#deps.clock, givesUp, parse)
     if (outline === null || schemaWrites !== this.#schemaWrites) return found.access
     this.#statements.set(sql, found)
     // Reads and inserts that differ only in their values are alike, unless a value names a table.

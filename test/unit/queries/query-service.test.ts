@@ -26,6 +26,7 @@ import type { QueryResponse } from '../../../src/query-protocol/types.ts'
 import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 import { decodeHints } from '../../../src/sql/hints.ts'
 import { settle, until, VirtualClock } from '../../support/clock.ts'
+import { toDescription } from '../../../src/query-protocol/description.ts'
 import { fakeEngine } from '../../support/fake-engine.ts'
 
 const batch = (text: string): EngineBatch => ({ bytes: Buffer.from(text), rows: 1 })
@@ -243,7 +244,7 @@ function setUp({
       },
       { remote: { kind: 'local-client' }, signal, rights },
     )
-  return { service, asked, inFlight, outcomes, probed, clock, ask, databases }
+  return { service, asked, inFlight, outcomes, probed, clock, ask, databases, setMember }
 }
 
 async function read(response: QueryResponse): Promise<string[]> {
@@ -1257,5 +1258,60 @@ describe('the cache of a node that forwards a write', () => {
       await read()
       expect(runs.count).toBe(2)
     }
+  })
+})
+
+describe('a statement that the local parser cannot judge', () => {
+  const frozen = new MeshError('ERR_NOT_SERVING', 'frozen', { details: { reason: 'frozen' } })
+  const damaged = new MeshError('ERR_SQL', 'checksum', { details: { kind: 'Data Corruption' } })
+  const remote = { hints: { preferRemote: true } }
+  const reader: ClientRights = { client: 'reader', databases: 'all', writes: false }
+
+  /** `late` is the engine's verdict for a caller that waits for it. */
+  function setUpStuck(error: MeshError, late: Access, more: Setup = {}) {
+    const sent: string[] = []
+    const engine: QueryEngine = {
+      ...engineOf(primary),
+      classify: (_sql, _signal, mayGiveUp) =>
+        mayGiveUp?.() === true ? Promise.reject(error) : Promise.resolve(late),
+    }
+    const b = ({ access }: QueryRequest): Promise<QueryResponse> => {
+      sent.push(access)
+      return answers('b')()
+    }
+    const made = setUp({ engine, peers: [{ peerId: 'b' }], behaviour: { b }, ...more })
+    made.setMember('b', [{ name: 'db', role: 'replica', engine: 'duckdb' }])
+    return { ...made, sent }
+  }
+
+  it.each([frozen, damaged])('is judged by the peer (%s)', async (error) => {
+    const { ask, sent } = setUpStuck(error, 'write')
+    expect(await read(await ask(remote))).toEqual(['b'])
+    await read(await ask(remote, undefined, reader))
+    await read(await ask({ ...remote, sql: toDescription('SELECT 1') }))
+    expect(sent).toEqual(['unknown', 'unknown', 'read'])
+  })
+
+  it('waits for the engine if it looks like a write', async () => {
+    const { ask } = setUpStuck(frozen, 'write')
+    expect(await read(await ask({ ...remote, sql: 'DELETE FROM t' }))).toEqual(['here'])
+  })
+
+  it('does not let a read-only client write, here or at a peer', async () => {
+    const refusal = { code: 'ERR_FORBIDDEN' }
+    await expect(setUpStuck(frozen, 'write').ask({}, undefined, reader)).rejects.toMatchObject(
+      refusal,
+    )
+    const unsure = setUpStuck(frozen, 'write', {
+      classifyUnserved: () => Promise.resolve('unknown'),
+    })
+    await expect(unsure.ask(remote, undefined, reader)).rejects.toMatchObject(refusal)
+    expect(unsure.sent).toEqual([])
+  })
+
+  it.each(['read', 'write'] as const)('runs here once, as the %s that it is', async (late) => {
+    const { ask, inFlight } = setUpStuck(frozen, late)
+    expect(await read(await ask())).toEqual(['here'])
+    expect(inFlight).toEqual([1, 0])
   })
 })
