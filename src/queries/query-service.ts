@@ -347,9 +347,10 @@ export class QueryService {
       sql,
       access,
       visited,
-    }: Pick<QueryRequest, 'database' | 'sql' | 'access' | 'visited'>,
+      lastResort = false,
+    }: Pick<QueryRequest, 'database' | 'sql' | 'access' | 'visited'> & { lastResort?: boolean },
     signal: AbortSignal,
-    mayLeave = visited.length === 0,
+    mayLeave = visited.length === 0 || (access === 'read' && !lastResort),
   ): Promise<QueryRequest['access']> {
     const { uses, classifyUnserved } = this.#deps
     const { catalogEngine } = this.#deps.databases.get(database)
@@ -374,6 +375,8 @@ export class QueryService {
     } catch (error) {
       // The parser is frozen or damaged, so the copy that gets the statement judges it.
       const fault = faultOf(error)
+      if (fault !== null && visited.length > 0 && mayLeave && engine.isReady())
+        throw fault === 'frozen' ? notStarted('ERR_OVERLOADED', (error as Error).message) : error
       if (fault === 'frozen' || (fault !== null && engine.isReady() && mayGiveUp()))
         return isDescription(sql) ? 'read' : 'unknown'
       // A DuckDB file that cannot be opened has no parser. Another copy may run the query.
@@ -415,7 +418,7 @@ export class QueryService {
       if ((await this.#classify(engine, request, signal, false)) !== 'read')
         throw misjudgedReadError(database, engine.role)
       const read = { ...request, access: 'read' } as const
-      return await this.#runHere(read, { placed, rights, client }, route, position)
+      return await this.#runHere(read, { placed, rights, client, signal }, route, position)
     }
     const isRead = access === 'read'
     const session = request.visited.length === 0 ? hints.session : null

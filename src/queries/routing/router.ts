@@ -228,7 +228,7 @@ function troublesIn(
   nowMs: number,
   local: LocalView,
   left: RouteQuestion['left'] = [],
-): Pick<PlanInput, 'hasTrouble' | 'wasSlow' | 'trialAt'> | null {
+): Pick<PlanInput, 'wasSlow' | 'trialAt'> | null {
   if (record.unwell.size + left.length === 0 && local.trouble === undefined) return null
   const here = record.healthOf(nowMs, local.peerId)
   // A read that has left a copy has waited enough, and is no trial.
@@ -237,7 +237,6 @@ function troublesIn(
     peerId !== local.peerId &&
     record.healthOf(nowMs, peerId)?.isTrialDue(nowMs) === true
   return {
-    hasTrouble: true,
     wasSlow: here?.state === 'recovering' && here.isSlow,
     trialAt: [...record.unwell.keys()].find(isDue) ?? null,
   }

@@ -29,8 +29,6 @@ export interface Situation {
   readonly isBehind?: (peerId: string) => boolean
   /** A copy has refused this read already, because it lacked such commits. */
   readonly isDetour?: boolean
-  /** Reads avoid some copy of the database, because it is slow or sick. */
-  readonly hasTrouble?: boolean
   /** The local copy was slow a moment ago, so it keeps a read only if it has no queue. */
   readonly wasSlow?: boolean
   /** PeerId of a sick peer that should get this read, to show whether it is well again. */

@@ -94,7 +94,7 @@ export const ROUTING_OPTIONS = {
     'After reads have left a slow or sick copy, test one there after this time; it doubles after each failed test. Lower it to notice a recovery sooner.',
   ),
   slowTrialMsMax: duration(
-    15_000,
+    8_000,
     [1, HOUR_MS],
     'Longest time between two such tests. Lower it to notice a recovery sooner.',
   ),

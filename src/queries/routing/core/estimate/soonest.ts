@@ -56,6 +56,10 @@ function loadOf({ cpuPercent, memoryPercent }: CopyView): number {
   return Math.max(cpuPercent ?? 100, memoryPercent ?? 100)
 }
 
+function waitMsOf({ questionMs, lagMs, queueMs }: Estimated): number {
+  return questionMs + lagMs + queueMs
+}
+
 function wayMsOf({ distanceMs, questionMs }: Estimated): number {
   return distanceMs + questionMs
 }
@@ -108,14 +112,20 @@ function withPenaltyMs({ copy, totalMs }: Estimated): number {
 
 /** Whether a replica may take a read that the primary would answer sooner. */
 function relieves(replica: Estimated, primary: Estimated, situation: Situation): boolean {
-  const { request, options } = situation
+  const { request, local, peers, options } = situation
   let laterMs = replica.totalMs - withPenaltyMs(primary)
   // `prefer-remote` is the way to ask for a replica whatever it has to wait for.
   if (request.hints.preferRemote) laterMs -= replica.questionMs + replica.lagMs
-  // The primary cannot take all reads of a sick copy as well, so a little scatter must not decide.
-  const isSpared = request.costMs === 0 || situation.hasTrouble === true
-  if (isSpared && replica.serviceMs < SLOWER_SERVER_RATIO * primary.serviceMs)
+  if (request.costMs === 0 && replica.serviceMs < SLOWER_SERVER_RATIO * primary.serviceMs)
     laterMs -= Math.max(0, replica.serviceMs - primary.serviceMs)
+  // The primary must not get all reads of a sick replica. A replica that is merely a little slower
+  // takes them, and one that is much slower will be found to be sick too.
+  const isAvoided = (copy: CopyView): boolean =>
+    copy.role !== 'primary' && copy.trouble !== undefined
+  const isFit =
+    !isAvoided(replica.copy) && replica.serviceMs < options.slowRatio * primary.serviceMs
+  if (isFit && (isAvoided(local) || peers().some(isAvoided)))
+    laterMs = Math.min(laterMs, waitMsOf(replica) - waitMsOf(primary) - primary.serviceMs)
   const tieMs = tieMsOf(primary, options)
   if (replica.distanceMs - primary.distanceMs > tieMs) return false
   // A long read burdens the primary, and hardly notices a question or some lag.

@@ -87,7 +87,7 @@ describe('a copy that turns slow', () => {
       read('a', 40)
       return waitedMs
     })
-    expect(pausesMs).toEqual([1_000, 2_000, 4_000, 8_000, 15_000, 15_000])
+    expect(pausesMs).toEqual([1_000, 2_000, 4_000, 8_000, 8_000, 8_000])
     expect(record.statements.usualMs('q')).toBeLessThan(6)
     trial()
     read('a', 5)
@@ -196,7 +196,7 @@ describe('a damaged copy', () => {
     for (const [outline, later] of [
       ['q', 'healthy'],
       ['other', 'recovering'],
-    ]) {
+    ] as const) {
       const { record, time, state, trial, read } = open()
       record.handleRescue(time.nowMs, damaged, 10, 'q')
       trial()
