@@ -49,6 +49,14 @@ export class ScriptedConnection {
     return !this.hasExited && this.#status === 'I' && this.input.length + this.output.length === 0
   }
 
+  /** The SQL that the next message runs; empty if it runs none. */
+  protected get nextSql() {
+    const [message] = this.input
+    const [type, [first = '']] = [message?.[0], message?.toString('utf8', 5).split('\0') ?? []]
+    if (this.#isSkipping || type === undefined) return ''
+    return { Q: first, E: this.#portals.get(first) }[String.fromCharCode(type)] ?? ''
+  }
+
   receive(messages: Buffer) {
     for (let at = 0; at < messages.length;)
       this.input.push(Buffer.from(messages.subarray(at, (at += 1 + messages.readInt32BE(at + 1)))))

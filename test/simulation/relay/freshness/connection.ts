@@ -5,6 +5,7 @@ import { OTHERS, READS } from './programs.ts'
 import { lsnTextOf, type Commit, type Server, type Servers } from './servers.ts'
 
 const VOLATILE = ['volatile_rows', 'pg_advisory_lock_shared', 'set_config']
+const NEEDS_TABLE = [...Object.values(READS), 'INSERT']
 const BODY = 'SELECT array_agg(n) FROM t'
 /** The answer to the node's question for the stored code. */
 export const STORED_CODE = hex([
@@ -38,8 +39,24 @@ class Connection extends ScriptedConnection {
     this.#server = server
   }
 
+  /** Whether it waits for the lock of the table. */
+  get isWaiting() {
+    const isLocked = this.#servers.sicknessOf(this.#server)?.kind === 'lock'
+    return isLocked && !this.isCancelled && NEEDS_TABLE.some((sql) => this.nextSql.includes(sql))
+  }
+
+  #start(sql: string) {
+    const [servers, server] = [this.#servers, this.#server]
+    if (server === servers.primary && (sql === READS.volatile || sql.startsWith('INSERT')))
+      servers.writesStarted++
+    const sickness = servers.sicknessOf(server)
+    if (sickness?.kind === 'damage') throw new Failure('XX001', 'invalid page')
+    if (this.isCancelled && sickness?.outrunsCancel !== true) throw new Failure('57014')
+  }
+
   protected override select(sql: string) {
     const server = this.#server
+    if (NEEDS_TABLE.some((start) => sql.startsWith(start))) this.#start(sql)
     if (sql.includes('json_build_array(kind, name, code)')) return STORED_CODE
     if (sql === OTHERS.show) return 'public'
     if (/^SHOW "?reedbase/i.test(sql)) throw new Failure('42704', 'unrecognized parameter')
@@ -108,10 +125,11 @@ export class Pool extends ScriptedPool {
     return [
       ...(own === null ? [] : [own]),
       ...loans.flatMap((loan) => {
-        const { connection } = loan
+        const connection = loan.connection as Connection
+        const isBusy = connection.input.length > 0 && !connection.isWaiting
         const answer = () => loan.receiver.handleData(connection.output.shift() as Buffer)
         return [
-          ...(connection.input.length > 0 ? [() => connection.step()] : []),
+          ...(isBusy ? [() => connection.step()] : []),
           ...(connection.output.length > 0 ? [answer] : []),
         ]
       }),

@@ -27,8 +27,11 @@ export function mayFail(
   failed: readonly Statement[],
   { heldSinceMs, isLocalOnly, isTied, needsNoPrimary, knownLosses }: Standing,
   sent: Moment,
-  { commits, outage, replica }: Servers,
+  servers: Servers,
 ): boolean {
+  const { commits, outage, replica } = servers
+  if (code === 'XX001')
+    return servers.all.some((one) => servers.sicknessOf(one, sent.atMs)?.kind === 'damage')
   // A position also covers the commits of others before it, so any loss may hit it.
   const losses = commits.flatMap(({ lostBy }) => lostBy ?? [])
   const carries = failed[0]?.kind === 'after'

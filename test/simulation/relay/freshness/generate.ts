@@ -132,3 +132,19 @@ export function generate(seed: number): Program {
   const isPrimaryFar = layout !== 'at the primary' && random() < 0.25
   return { seed, layout, isPrimaryFar, logins, steps }
 }
+
+/** Returns the program of a seed, in which a server also falls sick now and then. */
+export function generateSick(seed: number): Program {
+  const [program, random] = [generate(seed), createRandom(-1 - seed)]
+  const one = <T>(...all: T[]) => all[randomInteger(random, all.length)] as T
+  const sickness = (): Step => ({
+    kind: one('damage', 'lock', 'lock'),
+    at: one('replica', 'replica', 'primary'),
+    forMs: one(300, 650, 4_000, 12_000),
+    outrunsCancel: random() < 0.3,
+  })
+  const steps = program.steps.flatMap((step) =>
+    step.kind === 'batch' && random() < 0.2 ? [sickness(), step] : [step],
+  )
+  return { ...program, steps }
+}

@@ -25,6 +25,9 @@ interface Block {
 }
 
 const UNKNOWN_SETTING = '42704'
+const WAIT_MS_MAX = 1_500
+/** By then the node has seen that a server is well again. */
+const SETTLED_MS = 10_000
 
 export class Judge {
   readonly #world: World
@@ -74,6 +77,8 @@ export class Judge {
 
   /** `row` is the row of the batch's write. After an error, the client rolls its block back. */
   handleAnswer(statements: readonly Statement[], answer: Answer, sent: Moment, row: number) {
+    this.#checkStarts(statements, sent)
+    this.#checkRescue(statements, answer, sent)
     if (answer.isWarned) this.#seen = null
     // The node learns the position of a write a moment later. If it never has, it can only warn.
     for (const commit of answer.isWarned ? this.#written : [])
@@ -107,6 +112,25 @@ export class Judge {
     if (failed[0]?.kind === 'after') this.#world.cookie = null
     else if (code === 'ERR_WRITE_LOST')
       this.#knownLosses = this.#world.servers.commits.filter((one) => !isKept(one)).length
+  }
+
+  #checkStarts(statements: readonly Statement[], sent: Moment) {
+    const { servers, violate } = this.#world
+    const writes = statements.filter((one) => one.kind === 'write' || isVolatile(one))
+    if (servers.writesStarted - sent.writesStarted > writes.length) violate('once', 'it ran again')
+  }
+
+  #checkRescue([statement, ...more]: readonly Statement[], { error }: Answer, sent: Moment) {
+    const { servers, violate, nowMs } = this.#world
+    const isFree = this.#block === null && this.#pinnedAtMs === Infinity
+    const isLone = statement?.kind === 'read' && statement.what === 'table' && more.length === 0
+    if (!isFree || !isLone || this.#settings.route === 'local-only') return
+    const isPrimaryWell =
+      servers.outage.untilMs < sent.atMs - SETTLED_MS &&
+      servers.sicknessOf(servers.primary, sent.atMs - SETTLED_MS) === null
+    if (!isPrimaryWell || servers.sicknessOf(servers.replica, sent.atMs) === null) return
+    if (error?.code === 'XX001') violate('rescue', 'the primary could have answered')
+    if (nowMs() - sent.atMs > WAIT_MS_MAX) violate('rescue', 'the read has waited')
   }
 
   #handleSuccess(statement: Statement, value: string, sent: Moment, row: number) {

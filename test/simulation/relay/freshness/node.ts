@@ -30,7 +30,7 @@ import { readPosition, type Position } from '../../../../src/query-protocol/core
 import { testDatabases } from '../../../support/databases.ts'
 import { GATEWAY } from '../../../support/routing.ts'
 import { catalogRowOf, STORED_CODE, type Pool } from './connection.ts'
-import type { Login, Program } from './programs.ts'
+import { READS, type Login, type Program } from './programs.ts'
 import { lsnOf, positionOf, SYSTEM, type Server, type Servers } from './servers.ts'
 
 export interface Surroundings extends Pick<Program, 'layout' | 'isPrimaryFar'> {
@@ -247,5 +247,13 @@ export async function startNode(around: Surroundings) {
       login: { database: DATABASE, user: 'test', settings: new Map(named as never) },
     })
   }
-  return { own, connect }
+  /** Makes all statements known as short reads, also those that are none. */
+  const recordTimes = () => {
+    const known = { database: DATABASE, isRead: true, durationMs: 2, running: 1 }
+    const copies = [views.localView(DATABASE), ...views.peerViews(DATABASE)]
+    for (const sql of [...Object.values(READS), 'INSERT INTO t VALUES (1)'])
+      for (const { peerId } of [...copies, ...copies, ...copies])
+        readTimes.handleEnd({ ...known, peerId, sql })
+  }
+  return { own, connect, recordTimes }
 }

@@ -64,9 +64,19 @@ export interface Outage {
   readonly loses: boolean
 }
 
+/** A server is up, but fails the statements that need its table, or keeps them waiting. */
+export interface Sickness {
+  readonly kind: 'damage' | 'lock'
+  readonly at: 'primary' | 'replica'
+  readonly forMs: number
+  /** Whether a statement that waits for the lock ends just before its cancel arrives. */
+  readonly outrunsCancel: boolean
+}
+
 export type Step =
   | Batch
   | Outage
+  | Sickness
   /** The session ends, and logs in again for its next batch. */
   | { readonly kind: 'reconnect'; readonly session: number }
   /** A commit through another node, whose position goes into the cookie. */

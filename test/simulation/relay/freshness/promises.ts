@@ -10,6 +10,8 @@ export const PROMISES = {
   snapshot: 'all reads under REPEATABLE READ see the same commits',
   order: 'a read at the default level goes back only with a warning',
   loss: 'a session is told of a write that a failover has lost',
+  rescue: 'a lone read neither fails nor waits at a sick replica',
+  once: 'a statement that may write starts at most once at the primary',
   name: 'the node answers SHOW for its settings, however their names are quoted',
   error: 'a statement fails only where the guide says so',
   sound: 'each batch is answered, and the relay keeps the rules of the pool',

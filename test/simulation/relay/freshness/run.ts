@@ -136,6 +136,9 @@ async function runOn(clock: VirtualClock, random: Random, program: Program): Pro
       servers.lagMs = step.lagMs
       servers.replay()
       note(step.lagMs === Infinity ? 'the replay pauses' : `the replay lags by ${step.lagMs} ms`)
+    } else if ('outrunsCancel' in step) {
+      node.recordTimes()
+      servers.sicken(step)
     } else if (step.kind !== 'commit elsewhere') servers.fail(step)
     else if (servers.takesCommits) {
       servers.commit(++row)

@@ -1,6 +1,6 @@
 /** A primary and its replica: their logs of commits, the replay, and the primary's outages. */
 import type { Clock } from '../../../../src/base/time/clock.ts'
-import type { Outage } from './programs.ts'
+import type { Outage, Sickness } from './programs.ts'
 
 export interface Commit {
   readonly row: number
@@ -17,6 +17,8 @@ export interface Server {
   life: number
   /** A silent server keeps its connections until the node gives it up, and it counts as down. */
   state: 'up' | 'silent' | 'down'
+  /** Its last sickness. */
+  sickness?: Sickness & { readonly untilMs: number }
 }
 
 export const SYSTEM = '7'
@@ -46,6 +48,8 @@ export class Servers {
   outage = { sinceMs: -Infinity, untilMs: -Infinity }
   readonly #outagesMs: number[] = []
   lagMs = 0
+  /** The statements that may write and have started at a primary, also in vain. */
+  writesStarted = 0
   #isStreaming = true
 
   constructor(clock: Clock, note: (line: string) => void) {
@@ -82,6 +86,20 @@ export class Servers {
 
   wasJustBeforeOutage({ atMs }: Commit) {
     return this.#outagesMs.some((sinceMs) => sinceMs >= atMs && sinceMs <= atMs + 100)
+  }
+
+  sicknessOf({ sickness }: Server, atMs = this.#clock.nowMs()) {
+    return sickness !== undefined && atMs < sickness.untilMs ? sickness : null
+  }
+
+  /** Only one server is sick at a time. */
+  sicken(sickness: Sickness) {
+    if (this.all.some((one) => this.sicknessOf(one) !== null)) return
+    const { kind, at, forMs } = sickness
+    const server = this[at]
+    server.sickness = { ...sickness, untilMs: this.#clock.nowMs() + forMs }
+    this.#note(`the table at ${server.name} is ${kind === 'lock' ? 'locked' : 'damaged'}`)
+    this.#clock.setTimer(forMs, () => this.#note(`${server.name} is well again`))
   }
 
   /** Does nothing during another outage. */

@@ -21,6 +21,7 @@ export interface Moment {
   readonly ofNode: readonly Commit[]
   readonly isReplicaBehind: boolean
   readonly isPrimaryDown: boolean
+  readonly writesStarted: number
 }
 
 export function momentOf({ servers, own, throughNode, nowMs }: World): Moment {
@@ -30,5 +31,6 @@ export function momentOf({ servers, own, throughNode, nowMs }: World): Moment {
     ofNode: [...throughNode, ...(own?.state === 'up' ? own.log : [])],
     isReplicaBehind: servers.replica.log.length < servers.primary.log.length,
     isPrimaryDown: servers.primary.state === 'down',
+    writesStarted: servers.writesStarted,
   }
 }
