@@ -25,7 +25,7 @@ interface Block {
 }
 
 const UNKNOWN_SETTING = '42704'
-const WAIT_MS_MAX = 1_500
+const WAIT_MS_MAX = 3_000
 /** By then the node has seen that a server is well again. */
 const SETTLED_MS = 10_000
 

@@ -1,0 +1,228 @@
+/** Reads at a real server that is up, but fails them or keeps them waiting. */
+import { mkdtemp, rename, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { callControlOnce } from '../../../src/base/control/control-client.ts'
+import { createNode } from '../../../src/index.ts'
+import { collect } from '../../support/collect.ts'
+import { freePort } from '../../support/processes/free-port.ts'
+import { until } from '../../support/processes/nodes.ts'
+import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
+
+const READ = 'SELECT inet_server_port() AS port FROM items WHERE is_well()'
+/** A server fails each read with the SQLSTATE that its `syslog_ident` names. */
+const SCHEMA = `CREATE TABLE items AS SELECT 1 AS id;
+  CREATE TABLE noise (n int);
+  CREATE SEQUENCE tries;
+  CREATE FUNCTION is_well() RETURNS bool STABLE LANGUAGE plpgsql AS $$
+    BEGIN
+      IF current_setting('syslog_ident') = 'postgres' THEN RETURN true; END IF;
+      RAISE 'sick' USING ERRCODE = current_setting('syslog_ident');
+    END$$`
+const WAITING = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
+
+describe.skipIf(postgresBin === null)('a sick server', () => {
+  let folder: string
+  let primary: TestServer
+  let replica: TestServer
+  const peers: Awaited<ReturnType<typeof start>>[] = []
+  let started = 0
+
+  async function start(url: string, seeds: readonly string[] = []) {
+    const name = `node${++started}`
+    const [port, dataDir] = [await freePort(), join(folder, name)]
+    const node = await createNode({
+      ...{ name, dataDir, seeds, listen: '127.0.0.1:0', latencyThreshold: '60s' },
+      ...{ overloadDwell: '0ms', routing: { choice: { slowTrialMax: '1s' } } },
+      postgres: { listen: `127.0.0.1:${port}` },
+      databases: { shop: url },
+    })
+    const drill = {
+      method: 'drill-start',
+      cpuPercent: 10,
+      memoryPercent: 10,
+      forMs: 900_000,
+    } as const
+    await callControlOnce({ dataDir }, drill)
+    return { node, port }
+  }
+
+  async function logIn(port: number, database = 'shop') {
+    const client = new pg.Client({ host: '127.0.0.1', port, database, user: 'mesh' })
+    await client.connect()
+    onTestFinished(() => client.end())
+    return async (sql: string) =>
+      [await client.query<{ port?: number }>(sql)].flat().at(-1)?.rows[0]?.port
+  }
+
+  /** The port and the library of a node. Their reads need not be fresh. */
+  async function askersAt({ node, port }: (typeof peers)[number], hints = '') {
+    const hint = `/*+ rdb: consistency=eventual${hints} */`
+    const session = await logIn(port)
+    const query = async () => await node.query(`${hint} ${READ}`, { database: 'shop' })
+    return {
+      port: () => session(`${hint} ${READ}`),
+      library: async () => (await collect((await query()).rows()))[0]?.['port'],
+    }
+  }
+
+  /** Reads until a node knows the statement, and sends it to a server again. */
+  async function settle(ask: () => Promise<unknown>, { port }: TestServer) {
+    await until(`reads at ${port}`, async () => {
+      let inRow = 0
+      while (inRow < 10 && (await ask()) === port) inRow++
+      return inRow === 10
+    })
+  }
+
+  async function failWith(server: TestServer, sqlState: string) {
+    const set = async (value: string) => {
+      await server.sql(`ALTER SYSTEM SET syslog_ident = '${value}'`)
+      await server.sql('SELECT pg_reload_conf()')
+      await expect.poll(() => server.sql('SHOW syslog_ident')).toBe(value)
+    }
+    onTestFinished(() => set('postgres'))
+    await set(sqlState)
+  }
+
+  async function pauseReplay() {
+    const resume = async () => void (await replica.sql('SELECT pg_wal_replay_resume()'))
+    await replica.sql('SELECT pg_wal_replay_pause()')
+    onTestFinished(resume)
+    await expect.poll(() => replica.isReplayPaused()).toBe(true)
+    return resume
+  }
+
+  /** Leaves the table locked at the replica alone. */
+  async function lockAtReplica() {
+    const locker = await logIn(primary.port, 'postgres')
+    await locker('BEGIN; LOCK TABLE items')
+    await primary.sql('INSERT INTO noise VALUES (1)')
+    const locks = "SELECT count(*) FROM pg_locks WHERE relation = 'items'::regclass AND granted"
+    await expect.poll(() => replica.sql(locks)).toBe('1')
+    const resume = await pauseReplay()
+    await locker('COMMIT')
+    return resume
+  }
+
+  beforeAll(async () => {
+    primary = await TestServer.create(['autovacuum = off'])
+    await primary.sql(SCHEMA)
+    replica = await TestServer.replicaOf(primary)
+    folder = await mkdtemp(join(tmpdir(), 'reedbase-sick-copies-'))
+    const first = await start(primary.url())
+    const hosts = `127.0.0.1:${replica.port},127.0.0.1:${primary.port}`
+    peers.push(
+      first,
+      await start(replica.url(), first.node.tcpMultiaddrs.slice(0, 1)),
+      await start(`postgres://mesh@${hosts}/postgres?servers=all&connections=8`),
+    )
+  })
+  afterAll(async () => {
+    await Promise.all(peers.map(({ node }) => node.stop('test')))
+    await Promise.all([primary.remove(), replica.remove()])
+    await rm(folder, { recursive: true, force: true })
+  })
+
+  describe.each([
+    ['beside the replica', 1, 'port'],
+    ['beside the replica', 1, 'library'],
+    ['that lists the servers', 2, 'port'],
+    ['that lists the servers', 2, 'library'],
+  ] as const)('for a node %s (%i), through its %s', (_, index, way) => {
+    const atReplica = async () => {
+      const ask = (await askersAt(peers[index]!, index === 2 ? ', prefer-remote' : ''))[way]
+      await settle(ask, replica)
+      return ask
+    }
+
+    it('loses its reads while it lacks a file, and gets them back', async () => {
+      const ask = await atReplica()
+      const path = join(replica.data, await replica.sql("SELECT pg_relation_filepath('items')"))
+      await rename(path, `${path}.lost`)
+      try {
+        // Sessions keep the file open until the table's entry in the catalog changes.
+        await primary.sql('ALTER TABLE items SET (fillfactor = 100)')
+        await settle(ask, primary)
+      } finally {
+        await rename(`${path}.lost`, path)
+      }
+      await settle(ask, replica)
+    })
+
+    it('does not show the client that it is out of memory', async () => {
+      const ask = await atReplica()
+      await failWith(replica, '53200')
+      await settle(ask, primary)
+    })
+
+    it('gives up a read that waits for a lock, and cancels it', async () => {
+      const ask = await atReplica()
+      await lockAtReplica()
+      expect(await ask()).toBe(primary.port)
+      await expect.poll(() => replica.sql(WAITING)).toBe('0')
+    })
+  })
+
+  it('keeps a snapshot, and a session that must stay', async () => {
+    const [snapshot, pinned] = [await logIn(peers[1]!.port), await logIn(peers[1]!.port)]
+    const { port: free } = await askersAt(peers[1]!)
+    await settle(free, replica)
+    await snapshot('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
+    await snapshot('TABLE noise')
+    await pinned(`SET reedbase.route = 'local-only'`)
+    const resume = await lockAtReplica()
+    const kept = Promise.all([snapshot(READ), pinned(READ)])
+    await expect.poll(() => replica.sql(WAITING)).toBe('2')
+    // This read came later, so the others are overdue too when it has left.
+    expect(await free()).toBe(primary.port)
+    await resume()
+    expect(await kept).toEqual([replica.port, replica.port])
+  })
+
+  it('passes on an error that every copy gives, and goes on reading locally', async () => {
+    const { port: ask } = await askersAt(peers[1]!)
+    await settle(ask, replica)
+    const other = await logIn(peers[1]!.port)
+    await Promise.all([failWith(replica, '53200'), failWith(primary, '53200')])
+    await until('the error', () =>
+      ask().then(
+        () => false,
+        (error: pg.DatabaseError) => error.code === '53200',
+      ),
+    )
+    await settle(() => other('SELECT inet_server_port() AS port FROM items'), replica)
+  })
+
+  describe.each(['port', 'library'] as const)('that is the primary, through the %s', (way) => {
+    const atPrimary = async () => {
+      const ask = (await askersAt(peers[0]!))[way]
+      await settle(ask, primary)
+      return ask
+    }
+
+    it('leaves a read of a damaged page to the replica', async () => {
+      const ask = await atPrimary()
+      await failWith(primary, 'XX001')
+      await settle(ask, replica)
+    })
+
+    it('leaves a read that waits for a lock to the replica, and runs a write once', async () => {
+      const ask = await atPrimary()
+      const [writer, locker] = [await logIn(peers[0]!.port), await logIn(primary.port, 'postgres')]
+      await primary.sql('ALTER SEQUENCE tries RESTART')
+      const write = "INSERT INTO noise SELECT nextval('tries') FROM items"
+      await writer(write)
+      await pauseReplay()
+      await locker('BEGIN; LOCK TABLE items')
+      const written = writer(write)
+      await expect.poll(() => primary.sql(WAITING)).toBe('1')
+      expect(await ask()).toBe(replica.port)
+      await locker('COMMIT')
+      await written
+      expect(await primary.sql('SELECT last_value FROM tries')).toBe('2')
+    })
+  })
+})
