@@ -42,7 +42,9 @@ describe('a node that takes much longer than the others', () => {
       return answers.every(({ node }) => node !== 'slow') && (await slow.counter('slowHere')) === 1
     })
     for (const reason of reasons)
-      expect(reason).toMatch(/^A query takes \d+ ms here, [\d.]+ × as long as at fast[12](?:;|$)/)
+      expect(reason).toMatch(
+        /^Local (?:copy of d (?:answers slowly|keeps reads waiting)|reads have had to queue)/,
+      )
 
     expect(await slow.counter('slowHereEntered')).toBeGreaterThan(0)
 
