@@ -16,6 +16,7 @@ const FACTS: Array<keyof Standing> = [
   'isOnWorker',
   'limitsReads',
   'isDispensable',
+  'isHarmless',
   'isFatal',
   'isConflict',
 ]
@@ -44,6 +45,14 @@ describe('wherever a session stands', () => {
     expect(remediesOf(['refusal', 'long-read'])).toEqual(['move', 'stay'])
     expect(remediesOf(['silence'], (at) => at.isInBlock)).toEqual(['move', 'stay'])
     expect(remediesOf(['silence'], (at) => !at.isDispensable)).toEqual(['stay'])
+  })
+
+  it('a sick server loses a request only if nothing else is lost with it', () => {
+    expect(remediesOf(['trouble'])).toEqual(['leave', 'move', 'stay'])
+    expect(remediesOf(['trouble'], (at) => at.isAnswered || !at.isDispensable)).toEqual(['stay'])
+    expect(remediesOf(['trouble', 'silence'], (at) => !at.isHarmless)).toEqual(['stay'])
+    expect(remediesOf(['trouble'], (at) => at.isInBlock && !at.movesUnnoticed)).toEqual(['stay'])
+    expect(remediesOf(['trouble'], (at) => !at.isInBlock && at.isFatal)).toEqual(['stay'])
   })
 
   it('lost state ends it', () => {
