@@ -12,6 +12,7 @@ import type { Log } from '../base/log.ts'
 import { Closers } from '../base/closers.ts'
 import { checkAtStart } from './backup/folder-check.ts'
 import type { NodeOptions, OwnOptions } from './config/options.ts'
+import { warnOfRetiredOptions } from './config/retired-options.ts'
 import type { NodeContext } from './context.ts'
 import { openCoordination } from '../coordination/open-coordination.ts'
 import { type NodeOrigin, openControl } from './control/open-control.ts'
@@ -222,6 +223,7 @@ async function readFolder(
   await removeLeftovers(folder.path, observation.log)
   const identity = await loadOrCreateIdentity(folder)
   await warnIfModesIgnored(join(folder.path, IDENTITY_FILE), observation.log)
+  warnOfRetiredOptions(own.given, observation.log)
   const { options, ...settings } = await optionsAtStart(own, folder.path)
   const startedWallMs = systemClock.wallMs()
   const context: NodeContext = {
