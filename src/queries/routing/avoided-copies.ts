@@ -18,7 +18,7 @@ import { stallAt } from './directory.ts'
 import type { ReadTimes } from './read-times.ts'
 
 /** A single hiccup keeps reads away for a second, and is no news. */
-const MOMENT_MS = 1_500
+export const MOMENT_MS = 1_500
 /** A stall or a lag must have ended for this long. The record has a time of recovery of its own. */
 const SETTLED_MS = 3_000
 /** A shorter lag comes and goes with bursts of writes. */
@@ -34,19 +34,31 @@ export interface AvoidedCopiesDeps {
   readonly log: Log
 }
 
+/** The number of reads that each copy has answered. */
+type Answers = ReadonlyMap<string, number>
+
 interface Spell {
   readonly sinceMs: number
-  /** The reads that each copy had answered by then. */
-  readonly answers: ReadonlyMap<string, number>
+  readonly before: Answers
   seenAtMs: number
+  /** A copy that is down is not listed: the log, the views and an alert already report it. */
+  isDown: boolean
+  hasLoggedDamage: boolean
   /** Null until the spell is logged. */
   shown: AvoidedCopy | null
 }
 
+interface Watch {
+  readonly database: Database
+  /** By PeerId. */
+  readonly spells: Map<string, Spell>
+  /** As of the last review. */
+  answers: Answers
+}
+
 export class AvoidedCopies {
   readonly #deps: AvoidedCopiesDeps
-  /** By database, and then by PeerId. */
-  #spells = new Map<Database, Map<string, Spell>>()
+  #watches = new Map<Database, Watch>()
   #slowHereEntered = 0
 
   constructor(deps: AvoidedCopiesDeps) {
@@ -60,88 +72,137 @@ export class AvoidedCopies {
   }
 
   list(): AvoidedCopy[] {
-    return [...this.#spells.values()].flatMap((spells) =>
-      [...spells.values()].flatMap(({ shown }) => shown ?? []),
+    return [...this.#watches.values()].flatMap(({ spells }) =>
+      [...spells.values()].flatMap((spell) => listed(spell) ?? []),
     )
   }
 
   at(database: Database, peerId: string): AvoidedCopy | null {
-    return this.#spells.get(database)?.get(peerId)?.shown ?? null
+    return listed(this.#watches.get(database)?.spells.get(peerId))
   }
 
   /** Call it about once a second. */
   review(): void {
     const { databases } = this.#deps
-    const all = new Map<Database, Map<string, Spell>>()
+    const watches = new Map<Database, Watch>()
     for (const name of databases.names()) {
       const database = databases.get(name)
-      const spells = this.#spells.get(database) ?? new Map<string, Spell>()
-      if (database.hasOtherCopies || spells.size > 0) this.#reviewCopies(database, spells)
-      if (spells.size > 0) all.set(database, spells)
+      const known = this.#watches.get(database)
+      if (!database.hasOtherCopies && (known?.spells.size ?? 0) === 0) continue
+      const watch = known ?? { database, spells: new Map<string, Spell>(), answers: new Map() }
+      this.#reviewCopies(watch)
+      watches.set(database, watch)
     }
-    this.#spells = all
+    this.#watches = watches
   }
 
-  #reviewCopies(database: Database, spells: Map<string, Spell>): void {
+  #reviewCopies(watch: Watch): void {
     const { readTimes, selfPeerId, clock } = this.#deps
+    const { database, spells, answers: before } = watch
     const [record, nowMs] = [readTimes.recordOf(database), clock.nowMs()]
-    if (record.statements.isEmpty) return
-    const answers = record.answers()
-    const listed = database.listed.map(({ address }) => address)
-    for (const peerId of new Set([selfPeerId, ...listed, ...answers.keys()])) {
+    watch.answers = record.answers()
+    if (watch.answers.size === 0) return
+    const servers = database.listed.map(({ address }) => address)
+    let copies: ReadonlyMap<string, boolean> | undefined
+    for (const peerId of new Set([
+      selfPeerId,
+      ...servers,
+      ...watch.answers.keys(),
+      ...spells.keys(),
+    ])) {
       const trouble = troubleAt(database, record, peerId, nowMs)
-      const spell = spells.get(peerId)
-      if (trouble === undefined) {
-        if (spell === undefined || record.healthOf(nowMs, peerId) !== undefined) continue
-        if (spell.shown !== null && nowMs - spell.seenAtMs < SETTLED_MS) continue
+      if (trouble === undefined && !spells.has(peerId)) continue
+      copies ??= copiesOf(database, selfPeerId)
+      const isUp = copies.get(peerId)
+      if (isUp === undefined) {
         spells.delete(peerId)
-        if (spell.shown !== null) this.#logEnd(database, spell.shown, nowMs - spell.sinceMs)
-      } else if (spell === undefined)
-        spells.set(peerId, { sinceMs: nowMs, answers, seenAtMs: nowMs, shown: null })
-      else this.#continue(database, peerId, spell, trouble, answers)
+        continue
+      }
+      const spell = spells.get(peerId) ?? newSpell(nowMs, before)
+      spells.set(peerId, spell)
+      spell.isDown = !isUp
+      if (trouble === undefined) this.#settle(watch, peerId, spell, record)
+      else {
+        spell.seenAtMs = nowMs
+        if (isUp) this.#show(watch, peerId, spell, trouble, copies)
+      }
     }
   }
 
-  #continue(
-    database: Database,
+  #show(
+    { database, spells, answers }: Watch,
     peerId: string,
     spell: Spell,
     trouble: Trouble,
-    answers: ReadonlyMap<string, number>,
+    copies: ReadonlyMap<string, boolean>,
   ): void {
     const { nameOf, selfPeerId, clock, log } = this.#deps
-    const nowMs = (spell.seenAtMs = clock.nowMs())
-    if (nowMs - spell.sinceMs < MOMENT_MS && trouble.code !== 'damaged') return
-    const goTo = [...answers]
-      .map(([id, count]) => ({ id, reads: count - (spell.answers.get(id) ?? 0) }))
-      .filter(({ id, reads }) => id !== peerId && reads > 0)
-      .sort((one, other) => other.reads - one.reads)
-      .slice(0, NAMES_MAX)
-      .map(({ id }) => nameOf(id))
-    if (goTo.length === 0 && trouble.code !== 'damaged') return
-    const [name, last] = [nameOf(peerId), spell.shown]
-    const elsewhere = goTo.length === 0 ? 'other copies' : goTo.join(' and ')
-    const reason = `${describeTrouble(trouble)}, so reads go to ${elsewhere}`
-    const { code } = trouble
-    const nextStep = nextStepFor(trouble)
-    const sinceWallMs = last?.sinceWallMs ?? clock.wallMs() - (nowMs - spell.sinceMs)
+    const [{ code }, last, forMs] = [trouble, spell.shown, clock.nowMs() - spell.sinceMs]
+    const isUsable = (id: string): boolean =>
+      id !== peerId && copies.get(id) === true && listed(spells.get(id)) === null
+    const goTo = busiestOf(answers, spell.before, isUsable).map((id) => nameOf(id))
+    if (last === null && code !== 'damaged' && (forMs < MOMENT_MS || goTo.length === 0)) return
+    const outcome = [...copies.keys()].some(isUsable)
+      ? `so reads go to ${listOf(goTo) || 'other copies'}`
+      : 'and no other copy can take its reads'
+    const reason = `${describeTrouble(trouble)}, ${outcome}`
+    const [name, nextStep] = [nameOf(peerId), nextStepFor(trouble)]
+    const sinceWallMs = last?.sinceWallMs ?? Math.round(clock.wallMs() - forMs)
     spell.shown = { database: database.name, peerId, name, code, reason, nextStep, sinceWallMs }
     if (last === null && peerId === selfPeerId) this.#slowHereEntered++
-    if (last !== null && (code !== 'damaged' || last.code === code)) return
+    if (last !== null && (code !== 'damaged' || spell.hasLoggedDamage)) return
+    spell.hasLoggedDamage = code === 'damaged'
     log.warn(
       { database: database.name, peerId, trouble: code, goTo },
       `The copy of ${database.name} at ${name} ${reason}. ${nextStep}`,
     )
   }
 
-  #logEnd(database: Database, { peerId, name }: AvoidedCopy, forMs: number): void {
-    // The log has other lines for a copy that is down or gone.
-    if (!isUp(database, peerId, this.#deps.selfPeerId)) return
-    this.#deps.log.info(
+  /** Ends the spell of a copy that shows no trouble now, unless that is only a pause. */
+  #settle({ database, spells }: Watch, peerId: string, spell: Spell, record: ReadRecord): void {
+    const { clock, log } = this.#deps
+    const { shown, sinceMs, seenAtMs, isDown } = spell
+    const nowMs = clock.nowMs()
+    const isWell = record.healthOf(nowMs, peerId) === undefined
+    const isSettled = nowMs - seenAtMs >= SETTLED_MS
+    if (shown === null ? isWell || isSettled : isWell && isSettled && !isDown) spells.delete(peerId)
+    if (shown === null || spells.has(peerId)) return
+    const verb = record.hasAnsweredSince(seenAtMs, peerId) ? 'are back at' : 'may go back to'
+    log.info(
       { database: database.name, peerId },
-      `Reads of ${database.name} are back at ${name}, after ${formatDuration(forMs)}.`,
+      `Reads of ${database.name} ${verb} ${shown.name}, after ${formatDuration(nowMs - sinceMs)}.`,
     )
   }
+}
+
+/** Returns the few copies that have answered most reads between two counts, the busiest first. */
+export function busiestOf(now: Answers, before: Answers, fits: (id: string) => boolean): string[] {
+  return [...now]
+    .map(([id, count]) => ({ id, reads: count - (before.get(id) ?? 0) }))
+    .filter(({ id, reads }) => reads > 0 && fits(id))
+    .sort((one, other) => other.reads - one.reads)
+    .slice(0, NAMES_MAX)
+    .map(({ id }) => id)
+}
+
+/** Returns "a, b and c". */
+export function listOf(names: readonly string[]): string {
+  return new Intl.ListFormat('en-GB').format(names)
+}
+
+function newSpell(nowMs: number, before: Answers): Spell {
+  return {
+    sinceMs: nowMs,
+    before,
+    seenAtMs: nowMs,
+    isDown: false,
+    hasLoggedDamage: false,
+    shown: null,
+  }
+}
+
+function listed(spell: Spell | undefined): AvoidedCopy | null {
+  return spell === undefined || spell.isDown ? null : spell.shown
 }
 
 /** A suspicion is not yet a finding, while damage counts until the copy has recovered. */
@@ -163,8 +224,12 @@ function troubleAt(
   )
 }
 
-function isUp(database: Database, peerId: string, selfPeerId: string): boolean {
-  if (database.copyAt(peerId)?.ready !== true) return false
-  if (peerId === selfPeerId || database.listedAt(peerId) !== undefined) return true
-  return database.candidates().some((copy) => copy.peerId === peerId && copy.state === 'alive')
+/** Says of each copy that the database still has whether it is up. */
+function copiesOf(database: Database, selfPeerId: string): Map<string, boolean> {
+  const copies = new Map<string, boolean>()
+  if (database.local !== null) copies.set(selfPeerId, database.local.ready)
+  for (const { address, ready } of database.listed) copies.set(address, ready)
+  for (const { peerId, ready, state } of database.candidates())
+    copies.set(peerId, ready && state !== 'failed')
+  return copies
 }
