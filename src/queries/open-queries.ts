@@ -37,6 +37,7 @@ import { DatabaseStrategies } from './routing/database-strategies.ts'
 import { HotspotDriver } from './routing/hotspots.ts'
 import type { RoutingDeps, RoutingPlane } from './routing/open-routing.ts'
 import { PriceRouting } from './routing/price-routing.ts'
+import { OverloadLog } from './routing/overload-consequence.ts'
 import { ReadBalance } from './routing/read-balance.ts'
 import { isShortThroughPeer, type ReadShares } from './routing/read-shares.ts'
 import type { Discovery } from '../databases/discovery/open-discovery.ts'
@@ -107,6 +108,7 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
   return await openPlane(log, async (closers) => {
     const placement = openPlacement(deps, closers)
     const { service, balance, readShares } = placement
+    logOverloads(deps, balance)
     membership.listeners.add({
       handleUnreachable: (peerId) => {
         service.handlePeerDown(peerId)
@@ -329,6 +331,18 @@ function openPlacement(
       ...deps.routing.avoided.counters,
     }),
   }
+}
+
+function logOverloads({ routing, load, clock, log }: QueriesDeps, balance: ReadBalance): void {
+  const overloads = new OverloadLog({
+    totals: () => routing.readShares.totals(),
+    monitor: load.monitor,
+    localView: (database) => routing.directory.localView(database),
+    fullCores: (database) => balance.fullCores(database),
+    clock,
+    log,
+  })
+  load.listeners.add({ handleReading: () => overloads.review() })
 }
 
 function openBalance({ membership, load, routing }: QueriesDeps): ReadBalance {

@@ -1,5 +1,15 @@
 /** Says what happens to the queries of an overloaded node: for log, health and `rdb doctor`. */
+import { formatDuration } from '../../base/duration-text.ts'
+import type { Log } from '../../base/log.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import type { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
+import { busiestOf, listOf, MOMENT_MS } from './avoided-copies.ts'
+import type { LocalView } from './core/types.ts'
+import type { ReadTotals } from './read-shares.ts'
+
+/** A queue or a peak of the CPU comes and goes, so it counts as over only after this time. */
+const SETTLED_MS = 10_000
 
 /**
  * `members` includes the local node. With `database` only that database is overloaded. Returns null
@@ -28,4 +38,117 @@ export function overloadConsequence(
   return isRelieved
     ? 'a share of its reads goes to peers'
     : 'its queries stay, since no peer can take them'
+}
+
+export interface OverloadLogDeps {
+  readonly totals: () => readonly ReadTotals[]
+  readonly monitor: Pick<LoadMonitor, 'loadFor'>
+  readonly localView: (
+    database: string,
+  ) => Pick<LocalView, 'name' | 'ready' | 'overloadReason' | 'strain' | 'trouble'>
+  /** See `ReadBalance.fullCores`. */
+  readonly fullCores: (database: string) => number | null
+  readonly clock: Pick<Clock, 'nowMs'>
+  readonly log: Log
+}
+
+interface Spell {
+  readonly sinceMs: number
+  /** The reads that each copy had answered before the spell. */
+  readonly before: ReadTotals['servers']
+  seenAtMs: number
+  /** Whether the load monitor had declared an overload when the spell was last seen. */
+  isDeclared: boolean
+  isLogged: boolean
+}
+
+/**
+ * Logs that reads leave the local copy because of its load, where they go, and that they are back.
+ * It watches the reads themselves, so the order in which load and peers have come does not matter.
+ */
+export class OverloadLog {
+  readonly #deps: OverloadLogDeps
+  readonly #spells = new Map<string, Spell>()
+  #last = new Map<string, ReadTotals>()
+
+  constructor(deps: OverloadLogDeps) {
+    this.#deps = deps
+  }
+
+  /** Call it about once a second. */
+  review(): void {
+    const all = new Map(this.#deps.totals().map((totals) => [totals.database, totals]))
+    for (const totals of all.values()) this.#reviewDatabase(totals, this.#last.get(totals.database))
+    for (const database of this.#spells.keys())
+      if (!all.has(database)) this.#spells.delete(database)
+    this.#last = all
+  }
+
+  #reviewDatabase(totals: ReadTotals, last: ReadTotals | undefined): void {
+    const { monitor, localView, clock, log } = this.#deps
+    const { database } = totals
+    const haveMoved = movedOf(totals) > (last === undefined ? 0 : movedOf(last))
+    const known = this.#spells.get(database)
+    if (known === undefined && !haveMoved) return
+    const [local, nowMs] = [localView(database), clock.nowMs()]
+    const reason = this.#pressureOn(database, local)
+    if (reason === null || (!haveMoved && known?.isLogged !== true)) {
+      if (known !== undefined) this.#settle(database, known, local)
+      return
+    }
+    // The reads of an unfit copy would leave it at any load, and the log has other lines for that.
+    if (!isFit(local)) return
+    const before = last?.servers ?? new Map<string, number>()
+    const spell = known ?? {
+      sinceMs: nowMs,
+      before,
+      seenAtMs: nowMs,
+      isDeclared: false,
+      isLogged: false,
+    }
+    this.#spells.set(database, spell)
+    spell.seenAtMs = nowMs
+    spell.isDeclared = monitor.loadFor(database).overloaded
+    // A declared overload has lasted for more than a moment already.
+    if (spell.isLogged || (!spell.isDeclared && nowMs - spell.sinceMs < MOMENT_MS)) return
+    const goTo = busiestOf(totals.servers, spell.before, (name) => name !== local.name)
+    if (goTo.length === 0) return
+    spell.isLogged = true
+    // Sharing a queue with other copies is ordinary work.
+    log[spell.isDeclared ? 'warn' : 'info'](
+      { database, reason, goTo },
+      `The copy of ${database} at ${local.name} is overloaded (${reason}), so a share of its reads goes to ${listOf(goTo)}.`,
+    )
+  }
+
+  #pressureOn(database: string, local: Local): string | null {
+    const reason = local.overloadReason ?? local.strain?.reason ?? null
+    if (reason !== null || this.#deps.fullCores(database) === null) return reason
+    return 'reads wait for a core'
+  }
+
+  #settle(database: string, spell: Spell, local: Local): void {
+    const nowMs = this.#deps.clock.nowMs()
+    // The load monitor has waited before it ended an overload.
+    const waitMs = !spell.isLogged ? MOMENT_MS : spell.isDeclared ? 0 : SETTLED_MS
+    if (nowMs - spell.seenAtMs < waitMs) return
+    this.#spells.delete(database)
+    if (!spell.isLogged || !isFit(local)) return
+    this.#deps.log.info(
+      { database },
+      `Reads of ${database} are back at ${local.name}, after an overload of ${formatDuration(nowMs - waitMs - spell.sinceMs)}.`,
+    )
+  }
+}
+
+type Local = ReturnType<OverloadLogDeps['localView']>
+
+function isFit({ ready, trouble }: Local): boolean {
+  return ready && trouble === undefined
+}
+
+/** Counts the reads that had no reason to stay at the local copy or at the primary. */
+function movedOf({ servers, stays }: ReadTotals): number {
+  const sum = (counts: Iterable<number>): number => [...counts].reduce((all, one) => all + one, 0)
+  return sum(servers.values()) - sum(stays.values())
 }

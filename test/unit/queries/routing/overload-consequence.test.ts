@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import { LoadMonitor } from '../../../../src/mesh/load/core/load-monitor.ts'
 import { LoadDriver } from '../../../../src/mesh/load/load-driver.ts'
-import { overloadConsequence } from '../../../../src/queries/routing/overload-consequence.ts'
+import {
+  OverloadLog,
+  overloadConsequence,
+} from '../../../../src/queries/routing/overload-consequence.ts'
+import { ReadShares } from '../../../../src/queries/routing/read-shares.ts'
 import { memberView } from '../../monitoring/history/recording/measured-node.ts'
 import { createRecordingLog } from '../../../support/log.ts'
 import { VirtualClock } from '../../../support/clock.ts'
@@ -62,5 +66,85 @@ describe('the consequence of an overload', () => {
     driver.startDrill({ cpuPercent: 99, memoryPercent: null, forMs: 60_000 })
     driver.stop()
     expect(log.lines).toEqual([line])
+  })
+})
+
+describe('the log of reads that leave for load', () => {
+  function setUp() {
+    const [clock, log] = [new VirtualClock(), createRecordingLog()]
+    const monitor = new LoadMonitor({ peerId: 'a' })
+    const shares = new ReadShares({ clock, nameOf: (peerId) => peerId })
+    const host = { hasQueue: false, ready: true }
+    const overloads = new OverloadLog({
+      totals: () => shares.totals(),
+      monitor,
+      localView: () => ({
+        name: 'a',
+        ready: host.ready,
+        overloadReason: monitor.overloadReason,
+        strain: null,
+      }),
+      fullCores: () => (host.hasQueue ? 2 : null),
+      clock,
+      log,
+    })
+    /** In each second, one read runs at each of these copies. */
+    const pass = (seconds: number, ...copies: readonly string[]): void => {
+      for (let second = 0; second < seconds; second++) {
+        for (const copy of copies) shares.count('shop', copy, copy === 'a' ? 'has-room' : null)
+        clock.advance(1_000)
+        overloads.review()
+      }
+    }
+    const overload = (): void => {
+      monitor.startDrill(clock.nowMs(), { cpuPercent: 99, memoryPercent: null, forMs: 600_000 })
+    }
+    return { clock, log, monitor, shares, host, pass, overload }
+  }
+
+  it('names the reason and the copies, however late a peer comes, and then the end', () => {
+    const { clock, log, monitor, pass, overload } = setUp()
+    overload()
+    pass(30, 'a')
+    expect(log.lines).toEqual([])
+    pass(1, 'a', 'b', 'c', 'c')
+    pass(30)
+    pass(9, 'b')
+    monitor.endDrill(clock.nowMs())
+    pass(1, 'a')
+    expect(log.lines).toEqual([
+      'warn The copy of shop at a is overloaded (CPU 99% exceeds threshold 80% (fire drill)), so a share of its reads goes to c and b.',
+      'info Reads of shop are back at a, after an overload of 40s.',
+    ])
+  })
+
+  it('has one pair of lines for a queue that comes and goes, and none for a moment', () => {
+    const { log, host, pass } = setUp()
+    const queue = (seconds: number, pauseSeconds: number): void => {
+      host.hasQueue = true
+      pass(seconds, 'a', 'b')
+      host.hasQueue = false
+      pass(pauseSeconds, 'a')
+    }
+    queue(1, 5)
+    queue(2, 5)
+    expect(log.lines).toEqual([])
+    for (let round = 0; round < 5; round++) queue(3, 5)
+    pass(10, 'a')
+    expect(log.lines).toEqual([
+      'info The copy of shop at a is overloaded (reads wait for a core), so a share of its reads goes to b.',
+      expect.stringContaining('are back at a'),
+    ])
+  })
+
+  it('is silent about reads that run elsewhere for other reasons', () => {
+    const { log, shares, host, pass, overload } = setUp()
+    pass(5, 'b')
+    overload()
+    shares.count('shop', 'primary', 'after-write')
+    pass(5, 'a')
+    host.ready = false
+    pass(5, 'b')
+    expect(log.lines).toEqual([])
   })
 })
