@@ -1494,6 +1494,7 @@ components:
               { tcpMultiaddrs: { type: array, items: { type: string } }, udp: { type: string } },
           }
         http: { type: [string, 'null'] }
+        avoidedCopies: { $ref: '#/components/schemas/AvoidedCopies' }
         listedServers:
           description: The servers of URLs with `servers=all`.
           type: array
@@ -2227,6 +2228,21 @@ components:
               }
             additionalProperties: false
       additionalProperties: false
+    AvoidedCopies:
+      description:
+        The copies that this node's reads have left for more than a moment; absent without any.
+      type: array
+      items:
+        type: object
+        required: [database, peerId, name, code, reason, nextStep, sinceWallMs]
+        properties:
+          database: { type: string }
+          peerId: { type: string, description: For a listed server its address. }
+          name: { type: string }
+          code: { type: string, description: Such as `slow` or `damaged`. More may be added. }
+          reason: { type: string, description: Continues a sentence whose subject is the copy. }
+          nextStep: { type: string }
+          sinceWallMs: { type: number }
     LiveState:
       type: object
       required: [atWallMs, from, members, distances, rates, alerts, partition, hasQuorum]
@@ -2349,6 +2365,7 @@ components:
           description: Listed PostgreSQL servers that no member stands for.
           type: array
           items: { type: object, required: [name, state, status, latencyMs, inFlight, databases] }
+        avoidedCopies: { $ref: '#/components/schemas/AvoidedCopies' }
         hasQuorum: { type: boolean }
         postgres:
           {

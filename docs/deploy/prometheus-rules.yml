@@ -157,6 +157,17 @@ groups:
         labels: { severity: warning, rule: serverLag }
         annotations:
           { summary: 'The replica of {{ $labels.database }} at {{ $labels.server }} lags' }
+      # Several nodes may avoid one copy. Each names itself for a listed server.
+      - alert: ReedbaseCopyAvoided
+        expr:
+          max without (instance, severity, node) (reedbase_alert_active{rule="copyAvoided",
+          drill="false"}) == 1
+        labels: { severity: warning, rule: copyAvoided }
+        annotations:
+          {
+            summary: 'Reads avoid the copy of {{ $labels.subject }}',
+            remedy: 'See why at a node of the application: rdb status.',
+          }
       - alert: ReedbaseForwardRateHigh
         expr: reedbase_alert_active{rule="forwardRate", drill="false"} == 1
         labels: { severity: critical, rule: forwardRate }

@@ -4,7 +4,7 @@ import type { QueryEngine } from '../engines/engine.ts'
 import type { Copy } from './copies/copy.ts'
 import type { AvoidedCopy } from './copies/core/trouble.ts'
 import type { Database } from './database.ts'
-import type { CopyProblemView } from './views.ts'
+import type { CopyProblemView, ReplicaReadsView } from './views.ts'
 
 /** The copies that this node's reads have left for more than a moment. */
 export interface Avoided {
@@ -54,5 +54,24 @@ export function avoidedProblem(
   peerId: string,
 ): CopyProblemView | null {
   const copy = avoided?.at(database, peerId) ?? null
-  return copy && { reason: `it ${copy.reason}`, nextStep: copy.nextStep }
+  return copy && problemOfAvoided(copy)
+}
+
+export function problemOfAvoided({ reason, nextStep }: AvoidedCopy): CopyProblemView {
+  return { reason: `it ${reason}`, nextStep }
+}
+
+/** While reads avoid a copy, rewords the stay reason `has-room`: it says that nothing is wrong. */
+export function stayBeside<Stay extends NonNullable<ReplicaReadsView['stay']>>(
+  stay: Stay,
+  avoided: readonly AvoidedCopy[],
+): Stay {
+  const copy = avoided.find(({ code }) => code === 'damaged') ?? avoided[0]
+  if (stay.code !== 'has-room' || copy === undefined) return stay
+  const { database, name, nextStep } = copy
+  return {
+    ...stay,
+    reason: 'reads avoided a different copy, or the server was not busy',
+    nextStep: `Reads now avoid the copy of ${database} at ${name}. ${nextStep}`,
+  }
 }

@@ -14,6 +14,7 @@ import {
   lagProblem,
   ORPHANED_REASON,
   avoidedProblem,
+  stayBeside,
   type Avoided,
 } from './copy-problems.ts'
 import type { Database } from './database.ts'
@@ -83,7 +84,7 @@ export class DatabaseViews {
     const database = databases.get(name)
     const { cpuPercent, memoryPercent, latencyMs } = latency.health.thresholds(name)
     const { servers, replaced } = this.#listed.of(database)
-    const reads = this.#deps.readShares?.recent(name)
+    const reads = this.#readsOf(name)
     // With these settings only single reads ask the primary, such as the node's first.
     const { consistency, transactionReads } = database.settings
     const isRare = transactionReads === 'session' && (consistency ?? 'strong') !== 'strong'
@@ -99,6 +100,12 @@ export class DatabaseViews {
       thresholds: { cpuPercent, memoryPercent, latencyMs },
       ...(reads && { reads: questionMs ? { ...reads, questionMs } : reads }),
     }
+  }
+
+  #readsOf(database: string): ReadsView | null {
+    const reads = this.#deps.readShares?.recent(database) ?? null
+    const avoided = (this.#deps.avoided?.list() ?? []).filter((copy) => copy.database === database)
+    return reads && { ...reads, stays: reads.stays.map((stay) => stayBeside(stay, avoided)) }
   }
 
   /** Tables that are not the same in all copies of their database. */
@@ -160,7 +167,7 @@ export class DatabaseViews {
       const isRefused = database.refusedPrimaries().some(({ peerId }) => peerId === self)
       const problem = isRefused
         ? null
-        : (copyProblem(engine) ?? lagProblem(local) ?? unarmedProblem(database))
+        : (copyProblem(engine) ?? this.#readProblem(database, self) ?? unarmedProblem(database))
       const replication = this.#deps.copyWatch.statusOf(database)
       const replica = replicaOf(database)
       const handover = replica?.note ?? null
@@ -236,9 +243,14 @@ export class DatabaseViews {
     return differences.map((difference) => differenceView(difference, { clock, nameOf }))
   }
 
+  #readProblem(database: Database, peerId: string): CopyProblemView | null {
+    return (
+      avoidedProblem(this.#deps.avoided, database, peerId) ?? lagProblem(database.copyAt(peerId))
+    )
+  }
+
   #slowness(database: Database, peerId: string): Assessment | null {
-    const problem =
-      lagProblem(database.copyAt(peerId)) ?? avoidedProblem(this.#deps.avoided, database, peerId)
+    const problem = this.#readProblem(database, peerId)
     return problem && { status: 'degraded', reason: problem.reason }
   }
 

@@ -97,8 +97,8 @@ export class ListedViews {
       }
     const problem =
       copyProblem(engine) ??
-      lagProblem(database.copyAt(address)) ??
-      avoidedProblem(avoided, database, address)
+      avoidedProblem(avoided, database, address) ??
+      lagProblem(database.copyAt(address))
     const { latencyMs } = latency.health.thresholds(database.name)
     if (problem !== null || (engine.roundTripMs ?? 0) <= latencyMs) return problem
     return {
@@ -107,8 +107,12 @@ export class ListedViews {
     }
   }
 
-  #hostProblem({ name }: Database, peer: RemoteCopy | undefined): CopyProblemView | null {
+  #hostProblem(database: Database, peer: RemoteCopy | undefined): CopyProblemView | null {
     if (peer === undefined) return null
+    // Some reads reach the server through the peer, which has no row of its own.
+    const avoided = avoidedProblem(this.#deps.avoided, database, peer.peerId)
+    if (avoided !== null) return avoided
+    const { name } = database
     const load = this.#deps.load.peers.get(peer.peerId)
     if (load !== null && this.#deps.latency.health.isOverloaded(load, name))
       return {

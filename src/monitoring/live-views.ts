@@ -1,4 +1,5 @@
 /** Live state and recent figures of a node, as the HTTP API sends them to the dashboard. */
+import type { AvoidedCopy } from '../databases/copies/core/trouble.ts'
 import type { AlertView } from './alerts/views.ts'
 
 /** The state of the mesh for live views, sent each second. */
@@ -12,6 +13,8 @@ export interface LiveStateView {
   readonly servers?: ReadonlyArray<
     Pick<LiveMemberView, 'name' | 'state' | 'status' | 'latencyMs' | 'inFlight' | 'databases'>
   >
+  /** The copies that this node's reads have left for more than a moment; absent without any. */
+  readonly avoidedCopies?: readonly AvoidedCopy[]
   /**
    * Known round trips between members, each pair once: those of this node, and of each member to
    * its nearest ones.

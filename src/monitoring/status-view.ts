@@ -4,6 +4,7 @@ import type { MemberState } from '../mesh/membership/core/types.ts'
 import type { PartitionStatusView, QuorumStatusView } from '../mesh/membership/partitions/views.ts'
 import type { LocalHealthView } from '../mesh/membership/views.ts'
 import type { EtcdView, GroupView } from '../coordination/views.ts'
+import type { AvoidedCopy } from '../databases/copies/core/trouble.ts'
 import type {
   ListedServerView,
   LocalCopyView,
@@ -19,6 +20,8 @@ export interface MonitoredStatus {
   readonly databases: readonly LocalCopyView[]
   /** The servers of URLs with `servers=all`. Older nodes omit it. */
   readonly listedServers?: readonly ListedServerView[]
+  /** The copies that this node's reads have left for more than a moment; absent without any. */
+  readonly avoidedCopies?: readonly AvoidedCopy[]
   /** Absent without recent reads of a database that has replicas. */
   readonly replicaReads?: ReplicaReadsView
   /** Servers that call themselves primary and get no writes. Older nodes omit it. */

@@ -20,6 +20,7 @@ import { softwareBuild, softwareVersion } from '../base/version.ts'
 import { flattenCounters } from '../base/metrics/counters.ts'
 import type { UsersPlane } from '../servers/access/users/open-users.ts'
 import type { ServerLinksPlane } from '../postgres-relay/links/open-server-links.ts'
+import { stayBeside } from '../databases/copy-problems.ts'
 import type { DatabaseViews } from '../databases/database-views.ts'
 import type { CopyWatch } from '../databases/replication/watch/open-watch.ts'
 import type { TunnelsPlane } from '../databases/tunnels/open-tunnels.ts'
@@ -85,6 +86,8 @@ export function nodeStatus(
   const { mesh, datagrams, members, names, partitions } = membership
   const probations = memberViews.probations()
   const replicaReads = routing.readShares.overview()
+  const avoidedCopies = routing.avoided.list()
+  const stay = replicaReads?.stay ? stayBeside(replicaReads.stay, avoidedCopies) : null
   return {
     ...memberViews.self(),
     nameConflict: names.isContested(options.name),
@@ -106,7 +109,8 @@ export function nodeStatus(
     },
     databases: databaseViews.localCopies(),
     listedServers: databaseViews.listedServers(),
-    ...(replicaReads && { replicaReads }),
+    ...(avoidedCopies.length > 0 && { avoidedCopies }),
+    ...(replicaReads && { replicaReads: { ...replicaReads, stay } }),
     refusedPrimaries: databaseViews.refusedPrimaries(),
     load: { ...memberViews.localLoad(), ...(load.monitor.isRecovering && { isRecovering: true }) },
     members: memberViews.countByState(),

@@ -17,6 +17,7 @@ import { primarySignals } from './primary-signals.ts'
 import { listOfNames } from './advice.ts'
 import { outageSignals } from './outage-signals.ts'
 import { PrimaryDisks } from './primary-disks.ts'
+import { avoidedSignals } from './avoided-signals.ts'
 import { clientSignals } from './client-signals.ts'
 
 /** Window for readings of CPU and memory. */
@@ -238,7 +239,8 @@ export class AlertSignals implements NodeListener {
       partition: status.partition,
       monotonicOf: (wallMs) => wallMs - offsetMs,
     })
-    return [...outages, ...this.#disks.read(name, databases)]
+    const avoided = avoidedSignals(name, status.avoidedCopies ?? [], databases)
+    return [...outages, ...avoided, ...this.#disks.read(name, databases)]
   }
 
   /** Returns one signal for each database whose copies differ. */

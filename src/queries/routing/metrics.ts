@@ -152,7 +152,7 @@ export const routingMetrics: Metrics<RoutingSnapshot> = [
       'slow-here': 'slowHereEntered',
       relay: 'twoHopRoutesTaken',
     },
-    'Changes in how this node distributes queries. cause: hotspot, ejection or return (of a peer), slow-here (slower than other copies) or relay (a two-hop route).',
+    'Changes in how this node distributes queries. cause: hotspot, ejection or return (of a peer), slow-here (reads began to avoid the local copy) or relay (a two-hop route).',
   ),
   countedBy(
     'peer_ejections',
@@ -178,5 +178,9 @@ export const routingMetrics: Metrics<RoutingSnapshot> = [
     'Load probes without a usable answer. reason: ignored (unusable) or lost.',
   ),
   held('sessions', 'experienceSessions', 'Sessions bound to a node.'),
-  held('slow_here', 'slowHere', 'Databases whose reads currently take longer here than elsewhere.'),
+  held(
+    'slow_here',
+    'slowHere',
+    'Databases whose reads avoid the local copy, because it is slow, stalled, damaged, failing or behind. An overload does not count.',
+  ),
 ]

@@ -8,6 +8,7 @@ import { overloadConsequence } from '../../queries/routing/overload-consequence.
 import type { MonitoredStatus } from '../../monitoring/status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { AlertView } from '../../monitoring/alerts/views.ts'
+import { describeTrouble } from '../../databases/copies/core/trouble.ts'
 import type { DatabaseView } from '../../databases/views.ts'
 import type { RecordingState } from '../../monitoring/history/recording/disk-health.ts'
 import { recoveryNote } from '../../mesh/load/core/overload-text.ts'
@@ -31,7 +32,14 @@ export interface HealthVerdict {
 export interface HealthFacts {
   readonly status: Pick<
     MonitoredStatus,
-    'state' | 'databases' | 'listedServers' | 'load' | 'localHealth' | 'partition' | 'quorum'
+    | 'state'
+    | 'databases'
+    | 'listedServers'
+    | 'avoidedCopies'
+    | 'load'
+    | 'localHealth'
+    | 'partition'
+    | 'quorum'
   >
   readonly isDraining: boolean
   readonly databases: readonly DatabaseView[]
@@ -48,6 +56,7 @@ export function overallHealth(facts: HealthFacts): HealthVerdict {
     ...stateReasons(facts),
     ...quorumReasons(facts),
     ...databaseReasons(facts, null),
+    ...avoidedReasons(facts),
     ...partitionReasons(facts),
     ...resourceReasons(facts),
   ])
@@ -119,6 +128,15 @@ function databaseReasons(
       .filter(({ database: name, ready }) => !ready && names.includes(name) && isReady(name))
       .map((server) => warn('databases', `a listed server of ${server.database} does not answer`)),
   ]
+}
+
+/** An avoided copy never fails a check, because the node answers its reads through other copies. */
+function avoidedReasons({ status: { avoidedCopies = [] } }: StateFacts): HealthReason[] {
+  // Health checks need no token, so they name no server.
+  const reasons = avoidedCopies.map(
+    ({ database, code }) => `reads avoid a copy of ${database} that ${describeTrouble({ code })}`,
+  )
+  return [...new Set(reasons)].map((reason) => warn('databases', reason))
 }
 
 function partitionReasons({ status: { partition } }: StateFacts): HealthReason[] {

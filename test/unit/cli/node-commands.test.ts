@@ -8,6 +8,7 @@ import type {
 } from '../../../src/mesh/membership/views.ts'
 import type { NodesView } from '../../../src/databases/views.ts'
 import { FakeProcess } from './fake-context.ts'
+import { avoidedCopy } from '../../support/avoided-copy.ts'
 
 const nowWallMs = Date.UTC(2026, 0, 1, 12, 0, 10)
 const timezone = process.env['TZ']
@@ -584,6 +585,25 @@ describe('status', () => {
     partition: null,
     quorum: { hasQuorum: true, reachable: 3, known: 4, needed: 3, policy: 'serve' },
   }
+
+  it('names each avoided copy once, and does not call its own health good', async () => {
+    const own = avoidedCopy({ database: 'users', name: 'local1', peerId: status.peerId })
+    const problem = { reason: `it ${own.reason}`, nextStep: own.nextStep }
+    const sick: NodeStatusView = {
+      ...status,
+      databases: status.databases.slice(0, 1).map((copy) => ({ ...copy, problem })),
+      avoidedCopies: [own, avoidedCopy({ reason: 'answers slowly, so reads go to c' })],
+    }
+    const { stdout } = await new FakeProcess({ control: () => sick }).run('status')
+    expect(stdout.split('\n').slice(2, 8)).toEqual([
+      'Databases:  users (primary, duckdb)',
+      '            users at local1: it is damaged (error 58P01), so reads go to c. Rebuild it.',
+      '            shop at b: it answers slowly, so reads go to c. Rebuild it.',
+      expect.stringMatching(/^Load/),
+      expect.stringMatching(/^Quorum/),
+      'Health:     impaired: the local copy of users is damaged (error 58P01), so reads go to c',
+    ])
+  })
 
   it('prints the main fields, or JSON with all counters', async () => {
     expect((await new FakeProcess({ control: () => status }).run('status')).stdout).toBe(

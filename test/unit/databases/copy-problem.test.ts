@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { MeshError } from '../../../src/base/errors.ts'
-import { copyProblem } from '../../../src/databases/copy-problems.ts'
+import { copyProblem, stayBeside } from '../../../src/databases/copy-problems.ts'
+import { avoidedCopy } from '../../support/avoided-copy.ts'
 import type { FailoverServer } from '../../../src/engines/engine.ts'
 
 describe('problem of a copy', () => {
@@ -24,4 +25,14 @@ describe('problem of a copy', () => {
     expect(copyProblem({ isReady: () => true, failover: failover(false) })).toBeNull()
     expect(copyProblem({ isReady: () => true })).toBeNull()
   })
+})
+
+it('does not say that nothing is wrong while reads avoid a copy', () => {
+  const stay = { code: 'has-room', reason: 'it was not busy', nextStep: 'Nothing is wrong.' }
+  const avoided = [avoidedCopy({ name: 'd', code: 'slow' }), avoidedCopy()]
+  expect(stayBeside(stay, avoided).nextStep).toBe(
+    'Reads now avoid the copy of shop at b. Rebuild it.',
+  )
+  expect(stayBeside(stay, [])).toEqual(stay)
+  expect(stayBeside({ ...stay, code: 'hint' }, avoided).nextStep).toBe(stay.nextStep)
 })

@@ -20,6 +20,7 @@ import { listedDatabases, serverProblems } from '../../output/servers-text.ts'
 import { drillMark, roleWord } from '../../output/state-text.ts'
 import { drawFields } from '../../output/table.ts'
 import { recoveryNote } from '../../../mesh/load/core/overload-text.ts'
+import { problemOfAvoided } from '../../../databases/copy-problems.ts'
 import { archiveText } from '../../../databases/archive/archive-text.ts'
 
 type Field = readonly [title: string, text: string]
@@ -52,15 +53,9 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     return `${database.name} (${roleWord(database)}, ${engine}${ready ? '' : ', not ready'}${activity}${lag})`
   })
   databases.push(...listedDatabases(status.listedServers))
-  const copies = status.databases.map((copy) => ({
-    name: copy.name,
-    problem: copy.replication?.problem ?? copy.problem ?? null,
-  }))
-  const problems = [...copies, ...serverProblems(status.listedServers)].flatMap((database) => {
-    const { problem } = database
-    if (problem === null) return []
+  const problems = copyProblems(status).map(({ name: copy, problem }) => {
     const reason = problem.reason.replace(/\.$/, '')
-    return `\n${output.style('yellow', database.name)}: ${reason}. ${problem.nextStep}`
+    return `\n${output.style('yellow', copy)}: ${reason}. ${problem.nextStep}`
   })
   const overload = load.overloaded
     ? `, ${output.style('yellow', 'overloaded')}${recoveryNote(load)}`
@@ -111,6 +106,22 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
   ]
 }
 
+/** Lists the copies that reads avoid, then other problems of local copies and listed servers. */
+function copyProblems(status: NodeStatusView): ReturnType<typeof serverProblems> {
+  const avoided = (status.avoidedCopies ?? []).map((copy) => ({
+    name: `${copy.database} at ${copy.name}`,
+    problem: problemOfAvoided(copy),
+  }))
+  const local = status.databases.flatMap(({ name, replication, problem: ofEngine }) => {
+    const problem = replication?.problem ?? ofEngine
+    return problem ? { name, problem } : []
+  })
+  const others = [...local, ...serverProblems(status.listedServers)].filter(
+    ({ problem }) => !avoided.some((copy) => copy.problem.reason === problem.reason),
+  )
+  return [...avoided, ...others]
+}
+
 function restartProgress({ nodes }: RollingRestartView): string {
   const back = nodes.filter(({ state }) => state === 'restarted').length
   const current = nodes.find(({ state }) => state === 'restarting')
@@ -118,10 +129,20 @@ function restartProgress({ nodes }: RollingRestartView): string {
   return `${back} of ${nodes.length} nodes are back${now}`
 }
 
-/** Lifeguard's local health score in words. */
-function healthText({ localHealth: { score, max } }: NodeStatusView, output: TextOutput): string {
-  if (score === 0) return `good (0 of ${max})`
-  return `${output.style('yellow', score >= max ? 'bad' : 'impaired')} (${score} of ${max}): this node runs late or misses answers, so it waits ${score + 1} times as long before it suspects a member`
+/** Says whether reads avoid a local copy, and puts Lifeguard's local health score in words. */
+function healthText(status: NodeStatusView, output: TextOutput): string {
+  const { score, max } = status.localHealth
+  const lines = (status.avoidedCopies ?? [])
+    .filter(({ peerId }) => peerId === status.peerId)
+    .map(
+      ({ database, reason }) =>
+        `${output.style('yellow', 'impaired')}: the local copy of ${database} ${reason}`,
+    )
+  if (score > 0)
+    lines.push(
+      `${output.style('yellow', score >= max ? 'bad' : 'impaired')} (${score} of ${max}): this node runs late or misses answers, so it waits ${score + 1} times as long before it suspects a member`,
+    )
+  return lines.length === 0 ? `good (0 of ${max})` : lines.join('\n')
 }
 
 const policyTexts = {

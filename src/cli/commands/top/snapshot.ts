@@ -164,6 +164,9 @@ function attentionTo(status: NodeStatusView, nodes: readonly TopNode[]): string[
     ...server,
     name: `${server.database} at ${server.name}`,
   }))
+  const avoided = (status.avoidedCopies ?? []).map(({ database, name }) => ({
+    name: `${database} at ${name}`,
+  }))
   const sentence = (items: ReadonlyArray<{ readonly name: string }>, text: string): string[] =>
     items.length === 0
       ? []
@@ -203,8 +206,14 @@ function attentionTo(status: NodeStatusView, nodes: readonly TopNode[]): string[
       servers.filter(({ ready }) => !ready),
       'down',
     ),
+    ...sentence(avoided, 'avoided by reads'),
     ...sentence(
-      servers.filter((server) => server.status === 'degraded' && !server.overloaded),
+      servers.filter(
+        (server) =>
+          server.status === 'degraded' &&
+          !server.overloaded &&
+          !avoided.some(({ name }) => name === server.name),
+      ),
       'degraded',
     ),
     ...['Unhealthy', 'Overloaded', 'Degraded'].flatMap((word) =>

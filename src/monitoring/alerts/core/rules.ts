@@ -320,6 +320,12 @@ const SPECS = {
     remedy:
       'Other servers carry its reads. Check pg_stat_replication at the primary, and the disk and the long queries of the replica.',
   },
+  copyAvoided: {
+    ...RISK,
+    fired: (copy) => `Reads avoid the copy of ${copy}`,
+    resolved: (copy) => `Reads no longer avoid the copy of ${copy}`,
+    remedy: 'See why: rdb status.',
+  },
   transactionInDoubt: {
     ...OUTAGE,
     scope: 'node',

@@ -109,8 +109,20 @@ export class LiveState {
       restart = null,
       coordination = null,
       listedServers,
+      avoidedCopies = [],
       replicaReads,
     } = status()
+    // A member also stands for the listed server beside it.
+    const avoidedAt = new Set(
+      avoidedCopies.map(
+        (copy) =>
+          listedServers?.find(({ name }) => name === copy.peerId)?.beside?.peerId ?? copy.peerId,
+      ),
+    )
+    const rated = (member: MemberView): MemberView =>
+      member.status === 'healthy' && avoidedAt.has(member.record.peerId)
+        ? { ...member, status: 'degraded' }
+        : member
     const stay = replicaReads?.stay
     const servers = serverRows(listedServers).map(
       ({ name, state, status, latencyMs, inFlight, databases }) => ({
@@ -135,9 +147,10 @@ export class LiveState {
       atWallMs: Math.round(clock.wallMs()),
       from: peerId,
       members: all.map((member) =>
-        liveMember(member, all, found, withPrimary, votes.get(member.record.peerId)),
+        liveMember(rated(member), all, found, withPrimary, votes.get(member.record.peerId)),
       ),
       ...(servers.length > 0 && { servers }),
+      ...(avoidedCopies.length > 0 && { avoidedCopies }),
       distances: this.#distances(nowMs, all),
       rates: { ...this.#rates.view(nowMs), ...shareOf(replicaReads), ...(stay && { stay }) },
       alerts: this.#alerts.list(),

@@ -9,6 +9,7 @@ import { roleVerdict } from '../../../../src/servers/http/routes/role-routes.ts'
 import type { MemberView } from '../../../../src/mesh/membership/views.ts'
 import type { AlertView } from '../../../../src/monitoring/alerts/views.ts'
 import type { DatabaseView } from '../../../../src/databases/views.ts'
+import { avoidedCopy } from '../../../support/avoided-copy.ts'
 import { memberView } from '../../monitoring/history/recording/measured-node.ts'
 import { fakeApp, fakeNode, healthyStatus, selfPeerId } from './fake-node.ts'
 
@@ -398,4 +399,18 @@ describe('over HTTP', () => {
     })
     await close()
   })
+})
+
+it('warns of a local copy that reads avoid, and keeps the node in its load balancer', () => {
+  const found = facts(
+    {},
+    { avoidedCopies: [avoidedCopy({ database: 'users', peerId: selfPeerId })] },
+  )
+  expect(overallHealth(found)).toEqual({
+    status: 'warn',
+    reasons: [
+      { check: 'databases', status: 'warn', reason: 'reads avoid a copy of users that is damaged' },
+    ],
+  })
+  expect([readiness(found).status, readiness(found, 'users').status]).toEqual(['pass', 'pass'])
 })

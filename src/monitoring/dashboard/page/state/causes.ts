@@ -2,6 +2,7 @@
  * Groups alerts by their cause. A failed node or a lost network raises several alerts, but is shown
  * as one cause.
  */
+import type { AvoidedCopy } from '../../../../databases/copies/core/trouble.ts'
 import type { LiveMemberView } from '../../../live-views.ts'
 import type { AlertView } from '../../../alerts/views.ts'
 import { alertKey, type DashboardState } from './dashboard-state.ts'
@@ -51,8 +52,8 @@ const partitionNoticeMs = 60_000
 const failoverShownMs = 300_000
 
 /**
- * Returns the mesh's causes first, then failed nodes, other alerts by severity, and last what needs
- * no action: drills, recent failovers and a restart.
+ * Returns the mesh's causes first, then failed nodes, other alerts by severity, avoided copies, and
+ * last what needs no action: drills, recent failovers and a restart.
  */
 export function causesOf({ live, alerts, events }: CauseSource): Cause[] {
   if (live === null) return []
@@ -89,12 +90,15 @@ export function causesOf({ live, alerts, events }: CauseSource): Cause[] {
         failureCause(member, { firing, reason: reasonOf(member), moves: movesOf([member]) }),
       ),
     ...firing
+      // The live state has the same copies, and has them before the alert fires.
+      .filter(({ rule }) => rule !== 'copyAvoided')
       .filter(
         (alert) =>
           alert.isDrill ||
           !((mesh !== null && isMeshAlert(alert)) || failedNames.has(nodeOf(alert))),
       )
       .map((alert) => alertCause(alert, live.members)),
+    ...(live.avoidedCopies ?? []).map(avoidedCause),
     ...live.members.flatMap((member) => {
       const failover = failovers.find(({ peerId }) => peerId === member.peerId)
       if (failover === undefined || member.state === 'failed') return []
@@ -111,6 +115,19 @@ export function countCauses(causes: readonly Cause[]): number {
 
 function needsNobody({ isDrill, isHarmless }: Cause): boolean {
   return isDrill || isHarmless === true
+}
+
+function avoidedCause(copy: AvoidedCopy): Cause {
+  const { database, peerId, name, reason, nextStep, sinceWallMs } = copy
+  return {
+    key: `avoided ${database} ${peerId}`,
+    weight: 'warning',
+    subjectPage: { page: 'database', name: database },
+    title: '',
+    detail: `The copy at ${name} ${reason}. ${nextStep}`,
+    sinceWallMs,
+    isDrill: false,
+  }
 }
 
 /** The node has returned, or only its database server has failed. */

@@ -1,4 +1,5 @@
 /** The databases of the mesh with their copies, primary and lag, for the overview. */
+import type { AvoidedCopy } from '../../../../databases/copies/core/trouble.ts'
 import type { DatabaseView } from '../../../../databases/views.ts'
 import type { LiveMemberView } from '../../../live-views.ts'
 import { type Condition, isUp } from './condition.ts'
@@ -28,6 +29,7 @@ const urgency = { failed: 0, unhealthy: 1, degraded: 2, healthy: 3 }
 export function listDatabases(
   members: readonly LiveMemberView[],
   views: readonly DatabaseView[],
+  avoided: readonly AvoidedCopy[] = [],
 ): ListedDatabase[] {
   const byName = new Map(views.map((view) => [view.name, view]))
   const offers = new Map<string, Offer[]>()
@@ -48,6 +50,11 @@ export function listDatabases(
     }
   return [...offers]
     .map(([name, copies]) => listed(name, copies, byName.get(name)))
+    .map((database): ListedDatabase =>
+      database.condition === 'healthy' && avoided.some((copy) => copy.database === database.name)
+        ? { ...database, condition: 'degraded', status: 'Degraded' }
+        : database,
+    )
     .sort(
       (one, other) =>
         urgency[one.condition] - urgency[other.condition] ||

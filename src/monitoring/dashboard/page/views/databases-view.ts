@@ -39,7 +39,7 @@ export function createDatabasesView(): View {
   return ({ live, databases, route }, before) => {
     if (live === null || route.page !== 'overview') return
     if (live === before?.live && databases === before.databases && route === before.route) return
-    all = listDatabases(live.members, databases)
+    all = listDatabases(live.members, databases, live.avoidedCopies)
     draw()
   }
 }

@@ -209,6 +209,7 @@ describe('the rules', () => {
       ['followerLag', 60_000, 5, 'warning'],
       ['serverDown', 0, 1 / 6, 'critical'],
       ['serverLag', 60_000, 5, 'warning'],
+      ['copyAvoided', 0, 1, 'warning'],
       ['transactionInDoubt', 0, 1, 'critical'],
       ['noSuccessor', 0, 1, 'warning'],
       ['takeoverRefused', 0, 1, 'warning'],

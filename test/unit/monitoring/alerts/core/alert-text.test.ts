@@ -17,6 +17,7 @@ const SUBJECTS: Partial<Record<AlertRuleName, string>> = {
   certificate: '/etc/cert.pem',
   serverDown: 'shop at pg2:5432',
   serverLag: 'shop at pg2:5432',
+  copyAvoided: 'shop at pg2:5432',
 }
 
 function alertOf(rule: AlertRuleName, changes: Partial<Alert> = {}): Alert {

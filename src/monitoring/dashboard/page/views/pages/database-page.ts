@@ -179,13 +179,17 @@ function copyRow(
   const offered = member.databases.find(({ name }) => name === database)
   const role = offered === undefined ? '' : roleWord(offered)
   const isGone = member.state === 'failed' || member.state === 'left'
+  // A member is also degraded while reads avoid its copy of a different database.
+  const isWellHere =
+    member.status === 'degraded' && !member.overloaded && view?.status === 'healthy'
+  const rated = isWellHere ? { ...member, status: view.status } : member
   return {
     key: member.peerId,
     href: hrefOf({ page: 'node', name: member.name, query: '' }),
-    condition: conditionOf(member),
+    condition: conditionOf(rated),
     cells: [
       member.name,
-      conditionWord(member),
+      conditionWord(rated),
       role,
       isGone ? 'no' : copy === undefined ? UNKNOWN : copy.ready ? 'yes' : 'no',
       role.endsWith('primary') ? UNKNOWN : formatMs(view?.lagMs ?? null),

@@ -91,13 +91,15 @@ export class NodePage {
         ? event.record.peerId === member.peerId
         : event.type === 'failover' && event.peerId === member.peerId,
     )
+    const avoided = live.avoidedCopies?.find(({ peerId }) => peerId === selected)
     this.#drawHead(member, live)
     setText(
       this.#why,
       whyText(member, {
         events: own.map(({ event }) => event),
-        statusReason:
-          details?.copies.find(({ peerId }) => peerId === selected)?.statusReason ?? null,
+        statusReason: avoided
+          ? `its copy of ${avoided.database} ${avoided.reason}`
+          : (details?.copies.find(({ peerId }) => peerId === selected)?.statusReason ?? null),
         suspectedBy: known?.suspectedBy ?? [],
       }),
     )

@@ -13,6 +13,7 @@ import {
 import { tabTitle } from '../../../../../../src/monitoring/dashboard/page/views/summaries.ts'
 import type { AlertView } from '../../../../../../src/monitoring/alerts/views.ts'
 import { failoverEvent } from '../../../../../../src/monitoring/failovers/views.ts'
+import { avoidedCopy } from '../../../../../support/avoided-copy.ts'
 import { SimulatedMesh } from '../../../../../support/browser/simulated-mesh.ts'
 
 const atWallMs = 1_000_000_000
@@ -52,6 +53,18 @@ describe('the causes of trouble', () => {
     expect(
       causes(alert('cpu', { state: 'pending' }), alert('disk', { state: 'resolved' })),
     ).toEqual([])
+  })
+
+  it('name an avoided copy once, before its alert fires and after', () => {
+    for (const alerts of [[], [alert('copyAvoided', { subject: 'shop at b' })]]) {
+      const live = { ...mesh.state(atWallMs), alerts, avoidedCopies: [avoidedCopy()] }
+      expect(causesOf(liveStateCame(live)(INITIAL_STATE))).toMatchObject([
+        {
+          subjectPage: { page: 'database', name: 'shop' },
+          detail: 'The copy at b is damaged (error 58P01), so reads go to c. Rebuild it.',
+        },
+      ])
+    }
   })
 
   it('count a failed node once, with what it causes, before other alerts', () => {
