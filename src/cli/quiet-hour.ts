@@ -1,7 +1,7 @@
 /** `--when quiet`: a command waits for the hour that history shows to be quietest. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
-import { formatDuration } from '../base/duration-text.ts'
+import { formatDuration } from '../base/core/duration-text.ts'
 import { MeshError } from '../base/errors.ts'
 import type { CliContext } from './context.ts'
 import type { LocalNode } from './local-node.ts'

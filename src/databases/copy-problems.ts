@@ -1,5 +1,5 @@
 /** Says what is wrong with a copy or a listed server, and what to do. */
-import { formatDuration } from '../base/duration-text.ts'
+import { formatDuration } from '../base/core/duration-text.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import type { Copy } from './copies/copy.ts'
 import type { AvoidedCopy } from './copies/core/trouble.ts'

@@ -1,5 +1,5 @@
 /** Shows the servers that a URL with `servers=all` lists, each in place of the peer beside it. */
-import { formatDuration } from '../base/duration-text.ts'
+import { formatDuration } from '../base/core/duration-text.ts'
 import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
 import type { LoadPlane } from '../mesh/load/open-load.ts'
 import { isActive } from '../mesh/membership/core/members/member-table.ts'

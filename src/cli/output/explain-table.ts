@@ -3,7 +3,7 @@ import type { ExplainCandidateView, ExplainView } from '../../queries/routing/vi
 import { candidatePriceText, routePriceText } from '../../query-protocol/core/price-text.ts'
 import type { TextOutput } from '../context.ts'
 import { formatCount, formatLatency, formatPercent } from './format.ts'
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 import { drawTable, isFitting, type TableColumn } from './table.ts'
 
 const columns: readonly TableColumn[] = [

@@ -1,5 +1,5 @@
 /** Formats numbers, times and addresses for the text output of all commands. */
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 
 export { formatBytes } from '../../base/byte-text.ts'
 

@@ -1,6 +1,6 @@
 /** Formats where the reads of the local node's clients ran, and why some stayed. */
 import type { ReadsView, StatementCostView } from '../../databases/views.ts'
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 import { cutStartToWidth, displayWidth, cutToWidth, visible } from './display-width.ts'
 import { counted, formatCount, formatPercent, listed } from './format.ts'
 

@@ -2,7 +2,7 @@ import type { QueryResult } from '../../client/types.ts'
 import type { ResultBatch } from '../../query-protocol/results/types.ts'
 import type { CliContext } from '../context.ts'
 import { counted, formatPercent, listed } from '../output/format.ts'
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 import type { LocalNode } from '../local-node.ts'
 import { visible } from '../output/display-width.ts'
 

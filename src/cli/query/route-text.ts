@@ -8,7 +8,7 @@ import { isListed } from '../../databases/writer/core/primary-choice.ts'
 import type { TextOutput } from '../context.ts'
 import { cutToWidth, displayWidth, visible } from '../output/display-width.ts'
 import { counted, formatCount, formatLatency, formatPercent } from '../output/format.ts'
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 import { maskSecrets } from '../../sql/secrets.ts'
 
 /** Returns one line for stderr, or nothing if the query simply ran on the local node. */

@@ -1,4 +1,4 @@
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 import type { ArchiveView } from '../views.ts'
 
 /** Describes the archive in a follower's settings, while its primary has none. */

@@ -3,7 +3,7 @@
  * that has begun can still reach any server. Every pause has an end, which bounds the waits.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 import type { Log } from '../../base/log.ts'
 import { type Clock, type Timer, wallOf } from '../../base/time/clock.ts'
 import { aged, ORDERS_MAX, PAUSE_MS_MAX, type PauseOrder, replaces } from './orders.ts'

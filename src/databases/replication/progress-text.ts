@@ -1,6 +1,6 @@
 /** Describes how far a copy has got, for the log and the command line. */
 import { formatBytes } from '../../base/byte-text.ts'
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 
 export interface FetchProgress {
   readonly doneBytes: number

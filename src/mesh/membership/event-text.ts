@@ -1,5 +1,5 @@
 /** The sentences of member events. core/members/event-reasons.ts words their reasons. */
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 import { listText } from '../../base/list-text.ts'
 import type { MemberEventView } from './views.ts'
 

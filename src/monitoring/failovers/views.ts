@@ -1,5 +1,5 @@
 /** The event `failover`. */
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 import type { Account, FailoverPart } from './core/types.ts'
 
 /** Everything that a lost node held, as one node has seen it. Other nodes may see other times. */

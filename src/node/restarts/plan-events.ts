@@ -1,7 +1,7 @@
 /** Derives the events of a rolling restart from changes of the agreed plan, at every node. */
 import type { NodeRestart, RestartPlan } from './core/plan.ts'
 import type { RestartEventView } from '../../monitoring/events/views.ts'
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 
 /** @param before the last plan that this node has seen. Steps before it are not reported */
 export function planEvents(plan: RestartPlan, before: RestartPlan | null): RestartEventView[] {

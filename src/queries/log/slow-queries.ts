@@ -6,7 +6,7 @@ import type { Log } from '../../base/log.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import type { QueryRecord, SlowQueryView } from './views.ts'
 import { MESH_DATABASE } from '../../base/name-forms.ts'
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 import { holdsSecret } from '../../sql/secrets.ts'
 import { recordedAttempts, recordedSql } from './recorded-statement.ts'
 

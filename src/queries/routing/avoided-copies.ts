@@ -3,7 +3,7 @@
  * and one when it ends. The views and the alert show this same list, so they agree with the log.
  */
 import type { Log } from '../../base/log.ts'
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import {
   describeTrouble,

@@ -1,5 +1,5 @@
 /** Says what happens to the queries of an overloaded node: for log, health and `rdb doctor`. */
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 import type { Log } from '../../base/log.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'

@@ -3,7 +3,7 @@
  * that leaves this node, and the best of nearly equal peers.
  */
 import { describeTrouble } from '../../databases/copies/core/trouble.ts'
-import { formatDuration } from '../../base/duration-text.ts'
+import { formatDuration } from '../../base/core/duration-text.ts'
 import type { MeshError } from '../../base/errors.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { isListed } from '../../databases/writer/core/primary-choice.ts'

@@ -1,7 +1,7 @@
 /** `rdb archive:list`, `archive:restore` and `archive:verify`. They need no node. */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { timeText } from '../../../databases/archive/archive-text.ts'
 import type { HistoryView } from '../../../databases/archive/moments.ts'

@@ -10,7 +10,7 @@ import { type CliContext, Exit } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
 import { type GuardedCommand, startGuarded } from './guarded-command.ts'
 import { LocalNode } from '../../local-node.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { drawTable } from '../../output/table.ts'
 
 /** Fractions of the TTL that remain when the command gets SIGTERM and SIGKILL. */

@@ -1,7 +1,7 @@
 /** `rdb db:import`: loads data files of this host into a table of a DuckDB database. */
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
 import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'

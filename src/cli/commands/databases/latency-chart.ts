@@ -7,7 +7,7 @@ import { type ScaleLinear, scaleLinear, type ScaleTime, scaleTime } from 'd3-sca
 import { area, line } from 'd3-shape'
 import type { LatencyNodeView, LatencyPointView, LatencyView } from '../../../mesh/latency/views.ts'
 import { formatClock } from '../../output/format.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 
 const width = 960
 const height = 400

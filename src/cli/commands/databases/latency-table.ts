@@ -7,7 +7,7 @@ import {
   formatLatency,
   formatPercent,
 } from '../../output/format.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { statusReasons } from '../../output/nodes-table.ts'
 import { statusText, withRole } from '../../output/state-text.ts'
 import { drawTable, type TableColumn } from '../../output/table.ts'

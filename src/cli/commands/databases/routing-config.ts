@@ -15,7 +15,7 @@ import {
 } from '../settings/everywhere.ts'
 import { intervalFlag, thresholdFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../local-node.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { changedSettingExitCode, changedSettingText } from '../settings/settings-text.ts'
 import { drawFields } from '../../output/table.ts'
 import { addThresholdOptions, savedText } from './registry.ts'

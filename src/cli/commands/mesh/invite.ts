@@ -12,7 +12,7 @@ import { writeDuration } from '../../../base/options/core/quantity.ts'
 import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { counted, formatAddress } from '../../output/format.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 
 interface InviteFlags extends ViewFlags {
   readonly for: string

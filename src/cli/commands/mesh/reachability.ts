@@ -9,7 +9,7 @@ import type {
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, Style, TextOutput } from '../../context.ts'
 import { counted, formatAge, formatCount } from '../../output/format.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { pathProblem } from '../../output/path-problem.ts'
 import { isUp } from '../../output/state-text.ts'
 import { drawTable } from '../../output/table.ts'

@@ -3,7 +3,7 @@ import type { RttView } from '../../../mesh/latency/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { counted, formatCount, formatPercent } from '../../output/format.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { drawTable } from '../../output/table.ts'
 
 export function configureRtt(command: Command, context: CliContext): void {

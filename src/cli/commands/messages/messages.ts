@@ -10,7 +10,7 @@ import { durationFlag } from '../../flag-values.ts'
 import { readBody } from './message-body.ts'
 import { answerOfCommand } from './message-command.ts'
 import type { LocalNode } from '../../local-node.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { drawTable } from '../../output/table.ts'
 
 interface SendFlags extends NodeFlags {

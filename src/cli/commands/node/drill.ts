@@ -8,7 +8,7 @@ import type { CliContext } from '../../context.ts'
 import { durationFlag, percentFlag } from '../../flag-values.ts'
 import { formatPercent } from '../../output/format.ts'
 import { shellWord } from '../../output/shell-word.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 
 interface Flags extends ViewFlags {
   readonly cpu?: string

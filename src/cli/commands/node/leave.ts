@@ -10,7 +10,7 @@ import type { CliContext, TextOutput } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { counted } from '../../output/format.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { watchdogSignal } from '../../../base/process/watchdog.ts'
 
 /** Time to notify the mesh and to close databases, beyond the --drain of running queries. */

@@ -8,7 +8,7 @@ import type { CliContext } from '../../context.ts'
 import type { DetachedStart } from '../../node-process/daemon.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { counted, formatAge } from '../../output/format.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { drawFields } from '../../output/table.ts'
 import { addTimeoutOption, type LeaveFlags, stopNode } from './leave.ts'
 

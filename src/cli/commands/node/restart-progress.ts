@@ -6,7 +6,7 @@ import type { CliContext, Style, TextOutput } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { writeDuration } from '../../../base/options/core/quantity.ts'
 import { counted, formatAge } from '../../output/format.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { drawTable } from '../../output/table.ts'
 
 const pollMs = 250

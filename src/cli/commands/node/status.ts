@@ -12,7 +12,7 @@ import {
   formatPercent,
   formatTime,
 } from '../../output/format.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { probationText } from '../../output/probation-text.ts'
 import { lostQuorumText } from '../../../mesh/membership/partitions/count-text.ts'
 import { activityText } from '../../output/replication-text.ts'

@@ -1,6 +1,6 @@
 /** `rdb transactions` and `rdb transactions:resolve`: transactions across databases in doubt. */
 import { type Command, Option } from 'commander'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { InDoubtView, TransactionsView } from '../../../queries/two-phase/views.ts'
 import { jsonText, nodeCommand, viewCommand, type ViewFlags } from '../../command.ts'

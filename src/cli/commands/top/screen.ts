@@ -2,7 +2,7 @@
 import type { Style, TextOutput } from '../../context.ts'
 import { cutToWidth, displayWidth, visible } from '../../output/display-width.ts'
 import { formatBytes, formatClock, formatLatency, formatPercent } from '../../output/format.ts'
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import { isUp, stateStyles, statusName, statusStyles } from '../../output/state-text.ts'
 import type { SortKey, SortOrder } from './order.ts'
 import type { TopNode, TopRates, TopSnapshot } from './snapshot.ts'

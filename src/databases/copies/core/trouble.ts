@@ -1,5 +1,5 @@
 /** Why reads avoid a copy whose host is not overloaded. Routes, the log and all views word it here. */
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 
 export type TroubleCode =
   | 'slow'

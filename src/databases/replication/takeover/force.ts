@@ -1,5 +1,5 @@
 /** Lets an operator give the writes of a primary that is gone to the local follower. */
-import { formatDuration } from '../../../base/duration-text.ts'
+import { formatDuration } from '../../../base/core/duration-text.ts'
 import type { MeshError } from '../../../base/errors.ts'
 import { pause } from '../../../base/time/clock.ts'
 import { handoverError } from '../follow-error.ts'

@@ -5,7 +5,7 @@ import {
   formatPercent,
   formatShare,
 } from '../../../../src/cli/output/format.ts'
-import { formatDuration } from '../../../../src/base/duration-text.ts'
+import { formatDuration } from '../../../../src/base/core/duration-text.ts'
 import { cutToWidth, displayWidth } from '../../../../src/cli/output/display-width.ts'
 
 describe('format', () => {
