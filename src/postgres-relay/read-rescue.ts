@@ -1,10 +1,10 @@
 /**
- * Takes a session's read to another copy when its server keeps it waiting, or fails it by a fault of
- * its own (queries/placement/rescues.ts).
+ * Takes a session's read to another copy when its server keeps it waiting, or fails it by a fault
+ * of its own (queries/placement/rescues.ts).
  *
- * A standby cannot write, so its read is simply abandoned. At the primary any statement might write,
- * so a read leaves only once the server has failed it, and so has undone it. To that end an overdue
- * read is cancelled first, and the server's answer is held back meanwhile.
+ * A standby cannot write, so its read is simply abandoned. At the primary any statement might
+ * write, so a read leaves only once the server has failed it, and so has undone it. To that end an
+ * overdue read is cancelled first, and the server's answer is held back meanwhile.
  */
 import { background } from '../base/background.ts'
 import type { Database } from '../databases/database.ts'
@@ -124,13 +124,17 @@ export class ReadRescue implements WaitingRead {
     background(session.isReadAtPrimary().then(cancel), session.fail)
   }
 
-  /** Takes the error with which a replica has failed the read. Returns whether the read has left. */
+  /**
+   * Takes the error with which a replica has failed the read. Returns whether the read has left.
+   */
   handleFault(error: ReportFields): boolean {
     const fault = this.#session.isReadAtReplica() ? this.#faultOf(error['C']) : null
     return fault !== null && this.#rescues.mayLeaveAfter(this, fault) && this.#leave(fault, error)
   }
 
-  /** Takes bytes of the primary, of whose answer the client has none. Returns whether it keeps them. */
+  /**
+   * Takes bytes of the primary, of whose answer the client has none. Returns whether it keeps them.
+   */
   holds(chunk: Buffer): boolean {
     if (this.held !== null) {
       this.held = Buffer.concat([this.held, chunk])

@@ -55,8 +55,8 @@ export class ReplicaAnswer {
   }
 
   /**
-   * Returns the bytes to pass on, or the replica's refusal or fault. The answer is whole after so many
-   * `batches`; 0 means that the client may wait for any message.
+   * Returns the bytes to pass on, or the replica's refusal or fault. The answer is whole after so
+   * many `batches`; 0 means that the client may wait for any message.
    */
   push(chunk: Buffer, batches: number): Buffer | ReportFields {
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])

@@ -50,7 +50,9 @@ export interface QueryRecord {
    * or elsewhere, and only its record says whether the query failed.
    */
   readonly isDeclined?: true
-  /** The query was to leave because this node was overloaded, or its copy unfit; otherwise absent. */
+  /**
+   * The query was to leave because this node was overloaded, or its copy unfit; otherwise absent.
+   */
   readonly isShortage?: true
   /** Error code, or SQLSTATE of a PostgreSQL server; null without an error. */
   readonly code: string | null

@@ -1,7 +1,8 @@
 /**
  * Takes a read away from a copy that keeps it waiting or fails it, while another copy could answer.
  * The queries of the library, the reads of PostgreSQL clients and their waits for a connection all
- * follow these rules. The record of reads says what is overdue (routing/core/record/read-record.ts).
+ * follow these rules. The record of reads says what is overdue
+ * (routing/core/record/read-record.ts).
  */
 import { guarded } from '../../base/background.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -87,7 +88,9 @@ export class Rescues {
     this.#recordOf(read).handleStuck(this.#deps.clock.nowMs(), trouble, outline)
   }
 
-  /** A copy has answered a read that had left others, and so has shown whether they are to blame. */
+  /**
+   * A copy has answered a read that had left others, and so has shown whether they are to blame.
+   */
   handleAnswered(read: WaitingRead, durationMs: number): void {
     const [record, nowMs] = [this.#recordOf(read), this.#deps.clock.nowMs()]
     for (const departure of read.left)
@@ -146,7 +149,9 @@ export class Rescues {
     return { peerId, code, hereMs }
   }
 
-  /** Returns the copy that would get the read next; null if it would come back to one it has left. */
+  /**
+   * Returns the copy that would get the read next; null if it would come back to one it has left.
+   */
   #otherCopy(read: WaitingRead, departure: Departure): { peerId: string; isWell: boolean } | null {
     const question = read.question()
     if (question === null) return null

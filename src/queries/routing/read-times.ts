@@ -1,6 +1,6 @@
 /**
- * Keeps the record of reads of each database (core/record/read-record.ts). All kinds of client report
- * their statements here, and routing asks what follows from them.
+ * Keeps the record of reads of each database (core/record/read-record.ts). All kinds of client
+ * report their statements here, and routing asks what follows from them.
  */
 import type { Clock } from '../../base/time/clock.ts'
 import type { Trouble } from '../../databases/copies/core/trouble.ts'

@@ -1,4 +1,6 @@
-/** Why reads avoid a copy whose host is not overloaded. Routes, the log and all views word it here. */
+/**
+ * Why reads avoid a copy whose host is not overloaded. Routes, the log and all views word it here.
+ */
 import { formatDuration } from '../../../base/core/duration-text.ts'
 
 export type TroubleCode =
@@ -78,7 +80,9 @@ const WORDINGS: Readonly<Record<TroubleCode, Wording>> = {
   },
 }
 
-/** Continues a sentence whose subject is the copy: "answers slowly (39 ms, against 5 ms elsewhere)". */
+/**
+ * Continues a sentence whose subject is the copy: "answers slowly (39 ms, against 5 ms elsewhere)".
+ */
 export function describeTrouble({ code, hereMs, elsewhereMs, error }: Trouble): string {
   const elsewhere =
     elsewhereMs === undefined ? '' : `, against ${formatDuration(elsewhereMs)} elsewhere`

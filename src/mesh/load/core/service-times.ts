@@ -1,6 +1,7 @@
 /**
  * The typical time of each database's reads on this node, which the load report tells its peers. It
- * runs from the start in the engine to the first rows, without waiting for a slot or for the reader.
+ * runs from the start in the engine to the first rows, without waiting for a slot or for the
+ * reader.
  *
  * It is the geometric mean of recent reads: SQL times span five orders of magnitude, and one report
  * among a hundred look-ups must not make a node look slow.
@@ -27,7 +28,9 @@ export class ServiceTimes {
     return reads < READS_MIN || nowMs - atMs > EXPIRY_MS ? null : Math.exp(log)
   }
 
-  /** Returns the expected time of a new query, by database. `queueRatio`: waiting queries per slot. */
+  /**
+   * Returns the expected time of a new query, by database. `queueRatio`: waiting queries per slot.
+   */
   expected(nowMs: number, queueRatio: number): Readonly<Record<string, number>> {
     const expected: Record<string, number> = {}
     for (const database of this.#databases.keys()) {

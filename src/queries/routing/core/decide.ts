@@ -5,8 +5,8 @@
  * looked at. Otherwise there are three steps:
  *
  * 1. **Pressure** gives the share of the reads that leaves (pressure.ts).
- * 2. **Health** sorts the peers into tiers (candidates.ts). The obstacle says which tiers are better
- *    than the local copy.
+ * 2. **Health** sorts the peers into tiers (candidates.ts). The obstacle says which tiers are
+ *    better than the local copy.
  * 3. **One estimate** of when each copy would answer orders them (order.ts).
  *
  * A write runs on the primary of its database, however loaded that is, and warns nobody.

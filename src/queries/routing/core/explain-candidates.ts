@@ -1,7 +1,7 @@
 /** Explains for every peer whether it was chosen and, if not, why it was passed over. */
 import { eligibilityOf, inOrder, standingOf, tiers, type Eligibility } from './candidates.ts'
 import type { RankContext, RoutingStrategy } from './strategies/strategy.ts'
-import type { AnswerEstimate, LocalView, PeerView, RouteRequest } from './types.ts'
+import type { AnswerEstimate, PeerView, RouteRequest } from './types.ts'
 import type { CandidateExplanation } from '../../../query-protocol/core/route-explanation.ts'
 
 /**

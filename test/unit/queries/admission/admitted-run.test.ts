@@ -10,7 +10,7 @@ import type {
   EngineBatch,
   EngineResult,
 } from '../../../../src/query-protocol/results/encoded-result.ts'
-import { settle, VirtualClock } from '../../../support/clock.ts'
+import { VirtualClock } from '../../../support/clock.ts'
 
 const batch: EngineBatch = { bytes: new Uint8Array(1), rows: 1 }
 

@@ -158,7 +158,9 @@ export class CopyHealth {
     this.#untilMs = nowMs + Math.min(slowTrialMsMax, slowTrialMs * 2 ** this.#relapses++)
   }
 
-  /** A read was placed at the copy. If a trial is due, this is the one, and the others stay away. */
+  /**
+   * A read was placed at the copy. If a trial is due, this is the one, and the others stay away.
+   */
   handlePlaced(nowMs: number): void {
     if (!this.isTrialDue(nowMs)) return
     this.#trialAtMs = nowMs

@@ -11,7 +11,9 @@ import { PaceFit, type Pace } from './pace-fit.ts'
 
 /** A copy's first answers pay for connections and empty caches, and do not count. */
 export const COLD_ANSWERS = 2
-/** A copy that is passed over is measured again after some half-lives: by under 1 % of the reads. */
+/**
+ * A copy that is passed over is measured again after some half-lives: by under 1 % of the reads.
+ */
 const HALF_LIFE = { reads: 256, ms: 30_000 }
 /** Without any measurement, a copy is taken to run one statement at a time. */
 const ONE_AT_A_TIME: Pace = { alone: 1, perStatement: 1 }

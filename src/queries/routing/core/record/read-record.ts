@@ -17,7 +17,9 @@ import { Paces } from './paces.ts'
 import { StatementTimes, WORK_MS_MIN } from './statement-times.ts'
 import { Suspicion, type Sign } from './suspicion.ts'
 
-/** An answer counts as at most this multiple of the usual time, so that a stall distorts no mean. */
+/**
+ * An answer counts as at most this multiple of the usual time, so that a stall distorts no mean.
+ */
 const SURPRISE_MAX = 10
 /**
  * A read is overdue after ten times its usual time and twice its longest, but not within a hiccup.
@@ -49,7 +51,9 @@ export interface Departure extends Trouble {
   readonly peerId: string
 }
 
-/** Whether a sign may take reads from a copy: load does not explain it, and another could step in. */
+/**
+ * Whether a sign may take reads from a copy: load does not explain it, and another could step in.
+ */
 export type MaySuspect = (peerId: string, sign: Sign) => boolean
 
 interface Copy {
@@ -114,8 +118,8 @@ export class ReadRecord {
   }
 
   /**
-   * Returns the wait after which statements are overdue at a copy; Infinity if their time is unknown.
-   * A sick copy keeps no read. Without `outlines`, the wait is for a connection.
+   * Returns the wait after which statements are overdue at a copy; Infinity if their time is
+   * unknown. A sick copy keeps no read. Without `outlines`, the wait is for a connection.
    * @param queue the multiple of their usual time that they would take at another copy
    */
   overdueMs(nowMs: number, peerId: string, outlines: readonly string[], queue = 1): number {

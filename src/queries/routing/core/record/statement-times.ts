@@ -1,4 +1,6 @@
-/** What healthy copies have shown about each statement of a database: its usual time and its range. */
+/**
+ * What healthy copies have shown about each statement of a database: its usual time and its range.
+ */
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import { FadingMean } from './pace-fit.ts'
 import { COLD_ANSWERS } from './paces.ts'
@@ -16,7 +18,9 @@ const USUAL_HALF_LIVES = 4
 const LONGEST_FADE = 2 ** (-1 / 256)
 /** The share of late runs is the mean of about this many. */
 const LATE_RUNS = 128
-/** Other programs and stalls only add time, so a statement is cheap if this share of its runs is. */
+/**
+ * Other programs and stalls only add time, so a statement is cheap if this share of its runs is.
+ */
 const CHEAP_RUNS_RATIO = 1 / 3
 const COST_RUNS = { min: 4, max: 32, halfLifeMs: 120_000 } as const
 /** A statement that usually takes longer is not tried at an overloaded copy to learn its cost. */
