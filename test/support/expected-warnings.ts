@@ -6,7 +6,8 @@ import { recordWarnings } from './processes/warnings.ts'
 const OF_A_BUSY_MACHINE = [
   /^overloaded|^slow query|more slow queries|has not opened yet/,
   /^alert \w+: .*(?:CPU|memory|disk|slow|event loop|round trip|latency)/i,
-  /suspect|does not answer pings|is degraded|is slow|^Reads take much longer/,
+  /suspect|does not answer pings|is degraded|is slow/,
+  /^The copy of .* (?:is overloaded|answers slowly|keeps reads waiting|does not respond)/,
   /unless a busy host|is no longer the synchronous follower|^Writes to \w+ wait|has no leader/,
 ]
 

@@ -143,7 +143,8 @@ function keepsShortRead(
   { questionMs, usualMs }: Measured,
 ): boolean {
   const isShort = usualMs < SHORT_READ_MS && !request.hints.preferRemote
-  const isIdle = (primary.copy.cpuPercent ?? 0) < BUSY_CPU_PERCENT
+  const { cpuPercent, isSlowed = false } = primary.copy as PeerView
+  const isIdle = !isSlowed && (cpuPercent ?? 0) < BUSY_CPU_PERCENT
   // A nearer replica still saves a transaction the long ways of its BEGIN and COMMIT.
   const isOnTheWay = wayMsOf(primary) - wayMsOf(best) <= options.tieMs
   const isTied = primary.totalMs - best.totalMs <= tieMsOf(primary, options)
