@@ -34,9 +34,9 @@ import type { Setback } from './core/session.ts'
 import type { ReopenedBlock } from './failures/client-block.ts'
 import { DeliveryMachine } from './failures/delivery-machine.ts'
 import { isInBlockAfter, lostWith } from './failures/lost-work.ts'
-import { ReadRescue, type RescuedSession } from './read-rescue.ts'
+import { ReadRescue } from './read-rescue.ts'
+import { rescuedSession, type RescueOwner } from './rescued-session.ts'
 import { isReplicaRefusal, ReplicaAnswer } from './failures/replica-answer.ts'
-import { QUERY_CANCELLED } from './failures/cancelled-batch.ts'
 import { asFatal } from './failures/report.ts'
 import { SentMessages } from './failures/sent-messages.ts'
 import { ShapeWatch } from './failures/shape-watch.ts'
@@ -44,7 +44,7 @@ import type { RelayDeps } from './inspection.ts'
 import { guardedReceiver } from '../engines/postgres/links/guarded-receiver.ts'
 import { Listening } from './listening/listening.ts'
 import { sharedListenerOf } from './listening/shared-listener.ts'
-import { fitsAnyCopy, needsReplicaTime } from './need.ts'
+import { needsReplicaTime } from './need.ts'
 import { Translator } from './translation/translator.ts'
 import type { Request } from './request.ts'
 import type { Routes } from './routing/routes.ts'
@@ -70,16 +70,9 @@ export interface Incident {
 }
 
 /** The session, as its exchange sees it. */
-export interface ExchangeOwner {
-  readonly isClosed: boolean
-  /** Whether a plain read is under way, of which the translator knows nothing. */
-  readonly isPassing: boolean
-  /** Takes the server's bytes during such a read. Returns false if they are for the translator. */
+export interface ExchangeOwner extends RescueOwner {
+  /** Takes the server's bytes during a plain read. Returns false if they are for the translator. */
   handlePlainData(chunk: Buffer): boolean
-  /** Lets the translator learn of that read. */
-  leavePlainWay(): void
-  /** Whether a read could leave the primary, once that has failed it with this error. */
-  couldLeaveAfter(error: ReportFields): boolean
   /** Returns whether the session has left the connection. */
   handleSetback(incident: Incident): boolean
   /** The server has answered everything, and no transaction is open. */
@@ -184,37 +177,8 @@ export class Exchange implements LinkReceiver {
     this.watch = new ShapeWatch(clock, statements.records, onLong)
     this.#ties = new BlockTies(statements)
     const { rescues = null } = inspection.postgresServers
-    this.rescue = rescues && new ReadRescue(rescues, this.#asRescued(fail))
-  }
-
-  #asRescued(fail: () => void): RescuedSession {
-    const [owner, { backend, translator, sent, routes }] = [this.#owner, this]
-    return {
-      routes,
-      fail,
-      unanswered: () => {
-        if (owner.isPassing) owner.leavePlainWay()
-        return sent.isEmpty || sent.isAnswered || owner.isClosed ? null : sent.request
-      },
-      isReadAtReplica: () => backend.isOnReplica && backend.need === 'read',
-      isReadAtPrimary: async () => {
-        const { request } = sent
-        const [sql, ...others] = request?.texts.run ?? []
-        if (request === null || sql === undefined || others.length > 0) return false
-        const kinds = await routes.statements.find([sql])
-        const isLone = sent.request === request && request.firstBatch === request
-        const isWhole =
-          isLone && !translator.isBatchOpen && !backend.isShared && !backend.isOnReplica
-        const isRead = isWhole && fitsAnyCopy(sql, request.messages, kinds, this)
-        return isRead && owner.couldLeaveAfter(QUERY_CANCELLED)
-      },
-      leave: (report) => owner.handleSetback({ setback: 'trouble', ...(report && { report }) }),
-      cancel: () => backend.link?.cancel(),
-      pass: (bytes, isSpent) => {
-        this.#pass(bytes)
-        if (isSpent && backend.link !== null && translator.isIdle) this.abandon()
-      },
-    }
+    const pass = (bytes: Buffer): void => this.#pass(bytes)
+    this.rescue = rescues && new ReadRescue(rescues, rescuedSession(this, owner, pass, fail))
   }
 
   /** Whether the client's messages have to wait for the server's answer, or for its end. */

@@ -14,6 +14,7 @@ import { faultAt, type Rescues, type WaitingRead } from '../queries/placement/re
 import type { Departure } from '../queries/routing/core/record/read-record.ts'
 import type { RouteQuestion } from '../queries/routing/router.ts'
 import { NO_BYTES } from './client-batches.ts'
+import type { RescuedSession } from './rescued-session.ts'
 import type { Request } from './request.ts'
 import type { Routes } from './routing/routes.ts'
 import { endOfAnswer } from './failures/replica-answer.ts'
@@ -21,24 +22,6 @@ import { endOfAnswer } from './failures/replica-answer.ts'
 const CANCELLED = '57014'
 /** A cancel arrives long before the primary has sent this much. */
 const HELD_BYTES_MAX = 16 << 20
-
-/** The session, as its rescue sees it. */
-export interface RescuedSession {
-  readonly routes: Routes
-  /** Returns the request that the server has, if the client has seen nothing of its answer. */
-  unanswered(): Request | null
-  /** Whether that request is at a replica, and any other copy may run it. */
-  isReadAtReplica(): boolean
-  /** Whether that request is a lone read, which could leave the primary after an error. */
-  isReadAtPrimary(): Promise<boolean>
-  /** Returns whether the session has left its connection. `error` is the server's. */
-  leave(error?: ReportFields): boolean
-  cancel(): void
-  /** Gives the client the server's bytes. With `isSpent`, a cancel may still hit the connection. */
-  pass(bytes: Buffer, isSpent: boolean): void
-  /** Ends the session after a bug. */
-  readonly fail: () => void
-}
 
 export class ReadRescue implements WaitingRead {
   readonly #rescues: Rescues
@@ -81,6 +64,10 @@ export class ReadRescue implements WaitingRead {
     return reads?.length ? reads : null
   }
 
+  codeMaps(): ReturnType<WaitingRead['codeMaps']> {
+    return [this.#routes.statements.codeMap]
+  }
+
   question(): RouteQuestion {
     return this.#routes.question()
   }
@@ -116,12 +103,13 @@ export class ReadRescue implements WaitingRead {
       return
     }
     const cancel = (isRead: boolean): void => {
-      if (!isRead || session.unanswered() !== request || this.held !== null) return
+      if (session.unanswered() !== request || this.held !== null) return
+      if (!isRead) return this.#rescues.handleStuck(this, departure)
       this.held = NO_BYTES
       this.#cancelledFor = departure
       session.cancel()
     }
-    background(session.isReadAtPrimary().then(cancel), session.fail)
+    background(session.isReadAtPrimary('waiting').then(cancel), session.fail)
   }
 
   /**
@@ -151,7 +139,7 @@ export class ReadRescue implements WaitingRead {
       if (this.held === null || this.#request !== request) return
       if (!isRead || !this.#leave(fault, error)) this.#release()
     }
-    background(this.#session.isReadAtPrimary().then(decide), this.#session.fail)
+    background(this.#session.isReadAtPrimary('failed').then(decide), this.#session.fail)
     return true
   }
 

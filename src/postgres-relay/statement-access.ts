@@ -63,6 +63,11 @@ export class StatementAccess {
     this.#owner = owner
   }
 
+  /** The stored code by which statements are classified; null until it has been read. */
+  get codeMap(): CodeEpoch['map'] {
+    return this.#source().code.map
+  }
+
   /**
    * Starts the parser and reads the catalog in advance. On an overloaded host that takes seconds.
    */

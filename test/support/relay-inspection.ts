@@ -85,7 +85,7 @@ export function relayInspection(servers: RelayedServers): RelayInspection {
     readTimes: { costMsOf: () => 1, isPrimaryFar: () => false, troubleAt: () => undefined },
     partitions: { allows: () => true, refusalOf: () => null },
   } as never)
-  const { code = { epoch: 0, holds: () => true } } = servers
+  const { code = { epoch: 0, holds: () => true, map: null } } = servers
   postgresServers.classifierOf = () => () => ({ kindsOf: (sql) => servers.kindsOf(sql), code })
   return {
     ...{ peerId: 'self', name: 'self', clock, postgresServers, publish },

@@ -16,7 +16,7 @@ export function parsedStatements(): StatementAccess {
   }
   const owner = { epoch: 0 }
   return new StatementAccess(
-    () => ({ kindsOf, code: { epoch: 0, holds: () => true } }),
+    () => ({ kindsOf, code: { epoch: 0, holds: () => true, map: null } }),
     () => owner,
     { nowMs: () => 0 },
   )

@@ -159,6 +159,12 @@ export class SessionTracker {
     return (this.#mayHaveState || this.#names.size > 0) && this.#has(Effect.leavesState)
   }
 
+  /** Whether those statements may have had one of these effects, or have changed the session. */
+  mayHave(effects: number, map: StoredCode['map']): boolean {
+    if (map === null || this.#mustAsk || this.#mayHaveState) return true
+    return (map.effectsOf(this.#names, this.#hasWritten) & effects) !== 0
+  }
+
   /** Whether the code behind the text is known to leave state that cannot move. */
   mayPin({ names, writes }: TextMarks): boolean {
     const { map } = this.#code

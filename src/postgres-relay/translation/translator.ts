@@ -196,6 +196,16 @@ export class Translator {
     return this.#tracker.mayHaveCodeState
   }
 
+  /** See `SessionTracker.mayHave`. */
+  mayHave(...asked: Parameters<SessionTracker['mayHave']>): boolean {
+    return this.#tracker.mayHave(...asked)
+  }
+
+  /** Call it when the recent statements are known to have left nothing on the connection. */
+  handleTraceless(): void {
+    this.#tracker.forgetStatements()
+  }
+
   /** Whether messages of the client wait for the check of a statement. */
   get isHolding(): boolean {
     return this.#checks.isHolding

@@ -56,6 +56,7 @@ export async function runRescued<T>(
     const read = {
       ...{ owner, left, texts, question, peerId: '', isWatched: false },
       sinceMs: null as number | null,
+      codeMaps: () => owner.postgresEngines.map(({ code }) => code.map),
       onOverdue: (departure: Departure): void => {
         if (question() === null) outcome.reject(stalledError(owner, departure))
         else rescues.handleLeft(read, departure)

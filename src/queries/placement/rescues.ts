@@ -8,6 +8,7 @@ import { guarded } from '../../base/background.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'
 import { isExhaustion, type CopyFault } from '../../engines/copy-faults.ts'
+import type { CodeMap } from '../../engines/postgres/statements/code-map.ts'
 import { firstOf } from '../routing/core/plan-route.ts'
 import { timeBeside } from '../routing/core/record/pace-fit.ts'
 import { OVERDUE, type Departure, type ReadRecord } from '../routing/core/record/read-record.ts'
@@ -33,6 +34,8 @@ export interface WaitingRead {
   readonly left: Departure[]
   /** Its statements: none while it waits for a connection, and null if they are no reads. */
   texts(): readonly string[] | null
+  /** The stored code of its database, as far as this node knows it. */
+  codeMaps(): ReadonlyArray<CodeMap | null>
   /** The question for its plan. Null for a read of a peer, which finds another copy itself. */
   question(): RouteQuestion | null
   /** Called at most once for each wait. It calls `handleLeft` or `handleStuck` in turn. */
@@ -154,7 +157,7 @@ export class Rescues {
    */
   #otherCopy(read: WaitingRead, departure: Departure): { peerId: string; isWell: boolean } | null {
     const question = read.question()
-    if (question === null) return null
+    if (question === null || mayEscape(read)) return null
     const left = [...read.left, departure]
     const local = this.#deps.localView(read.owner.name)
     const [plan, peers] = this.#router.preview({ ...question, left }, local)
@@ -180,6 +183,11 @@ export function faultAt(peerId: string, code: CopyFault, error: unknown): Depart
 
 function mayLeave({ left, peerId }: WaitingRead): boolean {
   return left.length < DEPARTURES_MAX && left.every((one) => one.peerId !== peerId)
+}
+
+/** A second run would repeat what the first has done outside its transaction. */
+function mayEscape(read: WaitingRead): boolean {
+  return read.codeMaps().some((map) => read.texts()?.some((sql) => map?.mayEscape(sql)))
 }
 
 function outlinesOf(read: WaitingRead): string[] | null {

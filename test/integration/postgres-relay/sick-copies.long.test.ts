@@ -11,7 +11,8 @@ import { freePort } from '../../support/processes/free-port.ts'
 import { until } from '../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
 
-const READ = 'SELECT inet_server_port() AS port FROM items WHERE is_well()'
+const PLAIN_READ = 'SELECT inet_server_port() AS port FROM items'
+const READ = `${PLAIN_READ} WHERE is_well()`
 /** A server fails each read with the SQLSTATE that its `syslog_ident` names. */
 const SCHEMA = `CREATE TABLE items AS SELECT 1 AS id;
   CREATE TABLE noise (n int);
@@ -20,7 +21,10 @@ const SCHEMA = `CREATE TABLE items AS SELECT 1 AS id;
     BEGIN
       IF current_setting('syslog_ident') = 'postgres' THEN RETURN true; END IF;
       RAISE 'sick' USING ERRCODE = current_setting('syslog_ident');
-    END$$`
+    END$$;
+  CREATE FUNCTION or_zero() RETURNS int STABLE LANGUAGE plpgsql AS $$
+    BEGIN RETURN (SELECT id FROM items); EXCEPTION WHEN query_canceled THEN RETURN 0; END$$;
+  CREATE EXTENSION dblink`
 const WAITING = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
 
 describe.skipIf(postgresBin === null)('a sick server', () => {
@@ -58,12 +62,12 @@ describe.skipIf(postgresBin === null)('a sick server', () => {
   }
 
   /** The port and the library of a node. Their reads need not be fresh. */
-  async function askersAt({ node, port }: (typeof peers)[number], hints = '') {
+  async function askersAt({ node, port }: (typeof peers)[number], hints = '', sql = READ) {
     const hint = `/*+ rdb: consistency=eventual${hints} */`
     const session = await logIn(port)
-    const query = async () => await node.query(`${hint} ${READ}`, { database: 'shop' })
+    const query = async () => await node.query(`${hint} ${sql}`, { database: 'shop' })
     return {
-      port: () => session(`${hint} ${READ}`),
+      port: () => session(`${hint} ${sql}`),
       library: async () => (await collect((await query()).rows()))[0]?.['port'],
     }
   }
@@ -193,12 +197,52 @@ describe.skipIf(postgresBin === null)('a sick server', () => {
         (error: pg.DatabaseError) => error.code === '53200',
       ),
     )
-    await settle(() => other('SELECT inet_server_port() AS port FROM items'), replica)
+    await settle(() => other(PLAIN_READ), replica)
+  })
+
+  it.each(['port', 'library'] as const)(
+    'does not repeat a write by dblink at the %s',
+    async (way) => {
+      const write = `dblink_exec('port=${primary.port} host=127.0.0.1 user=mesh dbname=postgres',
+      'INSERT INTO noise VALUES (7)')`
+      await primary.sql(
+        `CREATE VIEW ${way}_link AS SELECT inet_server_port() AS port, ${write}, is_well()`,
+      )
+      await expect.poll(() => replica.sql(`SELECT to_regclass('${way}_link')`)).not.toBe('')
+      const ask = (await askersAt(peers[1]!, '', `TABLE ${way}_link`))[way]
+      await settle(ask, replica)
+      await primary.sql('DELETE FROM noise')
+      await failWith(replica, '53200')
+      await expect(ask()).rejects.toThrow('sick')
+      expect(await primary.sql('SELECT count(*) FROM noise')).toBe('1')
+    },
+  )
+
+  it('cancels no read at the primary if that could change an answer', async () => {
+    const hint = '/*+ rdb: consistency=eventual */'
+    const [caught, plain] = [`${hint} SELECT or_zero() AS port`, `${hint} ${PLAIN_READ}`]
+    const at = peers[0]!.port
+    const [catcher, writer, free] = [await logIn(at), await logIn(at), await logIn(at)]
+    for (let count = 0; count < 10; count++) await catcher(caught)
+    await settle(() => free(plain), primary)
+    const id = await writer("INSERT INTO noise VALUES (nextval('tries')) RETURNING n AS port")
+    await expect
+      .poll(() => replica.sql(`SELECT max(n) FROM noise WHERE n = ${id}`))
+      .toBe(String(id))
+    await pauseReplay()
+    const locker = await logIn(primary.port, 'postgres')
+    await locker('BEGIN; LOCK TABLE items')
+    const kept = Promise.all([catcher(caught), writer(plain)])
+    await expect.poll(() => primary.sql(WAITING)).toBe('2')
+    await until('a later read to leave', async () => (await free(plain)) === replica.port)
+    await locker('COMMIT')
+    expect((await kept)[0]).toBe(1)
+    expect(await writer('SELECT lastval()::int AS port')).toBe(id)
   })
 
   describe.each(['port', 'library'] as const)('that is the primary, through the %s', (way) => {
-    const atPrimary = async () => {
-      const ask = (await askersAt(peers[0]!))[way]
+    const atPrimary = async (sql = READ) => {
+      const ask = (await askersAt(peers[0]!, '', sql))[way]
       await settle(ask, primary)
       return ask
     }
@@ -210,7 +254,7 @@ describe.skipIf(postgresBin === null)('a sick server', () => {
     })
 
     it('leaves a read that waits for a lock to the replica, and runs a write once', async () => {
-      const ask = await atPrimary()
+      const ask = await atPrimary(PLAIN_READ)
       const [writer, locker] = [await logIn(peers[0]!.port), await logIn(primary.port, 'postgres')]
       await primary.sql('ALTER SEQUENCE tries RESTART')
       const write = "INSERT INTO noise SELECT nextval('tries') FROM items"

@@ -36,8 +36,8 @@ export type CodeQuery = (sql: string, isNeeded?: boolean) => Promise<string | nu
 
 type Used = Pick<StatementFacts, 'functions' | 'tables'>
 
-/** Tells whether the stored code has changed since a statement was classified. */
-export type CodeEpoch = Pick<CodeCatalog, 'epoch' | 'holds'>
+/** Has the stored code, and tells whether it has changed since a statement was classified. */
+export type CodeEpoch = Pick<CodeCatalog, 'epoch' | 'holds' | 'map'>
 
 export class CodeCatalog {
   readonly #query: CodeQuery

@@ -246,6 +246,11 @@ export class CodeMap {
     return (this.#mayVary ??= varyingTest(this.#objects.flatMap(definitionOf)))(sql)
   }
 
+  /** Whether a read may do what no rollback undoes, such as a write by dblink in a view. */
+  mayEscape(sql: string): boolean {
+    return (this.effectsOf(namesIn(sql)) & Effect.escapes) !== 0
+  }
+
   /** Whether a function of this name may write. */
   isVolatile(name: string): boolean {
     return this.#volatile.has(name)
