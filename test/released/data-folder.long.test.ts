@@ -807,14 +807,14 @@ describe('the data folder and the archive of 0.7.0, whose node was killed', () =
     ])
   })
 
-  it('lets the library rename and drop tables with their keys and sequences', async () => {
+  it('lets the library rename and drop tables with their keys, and keeps the sequences', async () => {
     const sequences = (): Promise<unknown[]> => node.rows('shop', 'FROM duckdb_sequences()')
     const order = 'INSERT INTO orders (customer, amount) VALUES (99, 1)'
     const before = (await sequences()).length
     await node.rows('shop', 'ALTER TABLE "Käufer" RENAME TO buyers')
     await expect(client.query(order)).rejects.toMatchObject({ constraint: 'order_has_customer' })
     await node.rows('shop', 'DROP TABLE buyers CASCADE')
-    expect(await sequences()).toHaveLength(before - 1)
+    expect(await sequences()).toHaveLength(before)
     expect((await client.query("SELECT 1 FROM pg_constraint WHERE contype = 'f'")).rows).toEqual([])
   })
 
