@@ -74,6 +74,19 @@ export function faultOf(error: unknown): CopyFault | null {
   return NO_DISK.test(message) ? 'no-disk' : ofDuckDb
 }
 
+/** Whether such a fault may lie in a data file, and not in a database file or in the cache. */
+export function isOfDataFile({ code, details, message }: MeshError): boolean {
+  if (code === 'ERR_TABLE_FILE') return details['file'] !== undefined
+  const { kind } = details
+  const isOfReader = kind === 'Invalid' || (kind === 'IO' && !message.includes('database file'))
+  return isOfReader || UNREADABLE_PAGE.test(message)
+}
+
+/** Whether only damaged storage gives this error. A statement can name a missing file, too. */
+export function provesDamage(sqlState: string | undefined, sourceFile?: string): boolean {
+  return sqlState === 'XX001' || sqlState === 'XX002' || sourceFile === 'md.c'
+}
+
 /** The doubts of a strict query and wrong settings of a table have this code too. */
 function faultOfTable({ details, message }: MeshError): CopyFault | null {
   const isDoubt = details['kind'] !== undefined

@@ -8,7 +8,7 @@
  */
 import { background } from '../base/background.ts'
 import type { Database } from '../databases/database.ts'
-import { faultOfSqlState } from '../engines/copy-faults.ts'
+import { faultOfSqlState, provesDamage } from '../engines/copy-faults.ts'
 import type { ReportFields } from '../postgres-protocol/wire/server-messages.ts'
 import { faultAt, type Rescues, type WaitingRead } from '../queries/placement/rescues.ts'
 import type { Departure } from '../queries/routing/core/record/read-record.ts'
@@ -35,6 +35,8 @@ export class ReadRescue implements WaitingRead {
   #cancelledFor: Departure | null = null
   #request: Request | null = null
   #sentMs = 0
+  /** The file of PostgreSQL's source code that has raised the request's error. */
+  #errorSource: string | undefined
 
   constructor(rescues: Rescues, session: RescuedSession) {
     this.#rescues = rescues
@@ -75,6 +77,7 @@ export class ReadRescue implements WaitingRead {
   handleSent(nowMs: number, request: Request): void {
     this.sinceMs = this.#sentMs = nowMs
     this.#request = request
+    this.#errorSource = undefined
     if (!this.isWatched) this.#rescues.watch(this)
   }
 
@@ -82,7 +85,8 @@ export class ReadRescue implements WaitingRead {
   handleAnswered(clock: { nowMs(): number }, code: string | null): void {
     const { left } = this.#routes
     const fault = code === null ? null : this.#faultOf(code)
-    if (fault !== null) this.#rescues.handleStuck(this, fault)
+    if (fault !== null && provesDamage(code ?? undefined, this.#errorSource))
+      this.#rescues.handleStuck(this, fault)
     else if (code === null && left.length > 0)
       this.#rescues.handleAnswered(this, clock.nowMs() - this.#sentMs)
     left.length = 0
@@ -116,6 +120,7 @@ export class ReadRescue implements WaitingRead {
    * Takes the error with which a replica has failed the read. Returns whether the read has left.
    */
   handleFault(error: ReportFields): boolean {
+    this.#errorSource = error['F']
     const fault = this.#session.isReadAtReplica() ? this.#faultOf(error['C']) : null
     return fault !== null && this.#rescues.mayLeaveAfter(this, fault) && this.#leave(fault, error)
   }
@@ -131,6 +136,7 @@ export class ReadRescue implements WaitingRead {
     }
     const error = endOfAnswer(chunk)
     if (typeof error === 'boolean') return false
+    this.#errorSource = error['F']
     const fault = this.#faultOf(error['C'])
     if (fault === null || !this.#rescues.mayLeaveAfter(this, fault)) return false
     this.held = Buffer.from(chunk)

@@ -110,7 +110,7 @@ describe('members in docs/guides/administrator.md', () => {
 
   it('its sentences have the form of the real ones', () => {
     expect(results.get('rdb rtt db2 db3')?.stdout).toMatch(
-      /^db2 – db3: (?:≈\S+ ±\d+% estimated from coordinates|not measured from here, and one of the two coordinates is not known yet)\n$/,
+      /^db2 – db3: (?:≈\S+ ±\d+% estimated from coordinates|not measured by this node, and a coordinate is still missing)\n$/,
     )
     expect(results.get('rdb members --watch')?.stdout).toMatch(
       /^\d\d:\d\d:\d\d\.\d{3} member-joined {4}db1 is this node, alive\n/,

@@ -4,7 +4,7 @@ import { notStarted, type MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { describeTrouble } from '../../databases/copies/core/trouble.ts'
 import type { Database } from '../../databases/database.ts'
-import { faultOf } from '../../engines/copy-faults.ts'
+import { faultOf, isOfDataFile } from '../../engines/copy-faults.ts'
 import { cancelledError } from '../../engines/engine-errors.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
@@ -86,7 +86,7 @@ export async function runRescued<T>(
       }
     } catch (error) {
       release()
-      const fault = signal.aborted || read.peerId === '' ? null : faultIn(error, read.peerId)
+      const fault = signal.aborted || read.peerId === '' ? null : faultIn(error, read)
       if (fault === null || !rescues.mayLeaveAfter(read, fault)) throw error
       rescues.handleLeft(read, fault)
     } finally {
@@ -120,9 +120,12 @@ export function withDepartures(
   return { ...response, route: { ...route, failedAttempts: [...failed, ...route.failedAttempts] } }
 }
 
-function faultIn(error: unknown, peerId: string): Departure | null {
+function faultIn(error: unknown, { owner, peerId }: WaitingRead): Departure | null {
   const code = faultOf(error)
   if (code === null) return null
+  // The files of a source are the truth. A follower would answer from the version before.
+  const isSource = owner.isReplicated && owner.isPrimaryAt(peerId)
+  if (isSource && code === 'damaged' && isOfDataFile(error as MeshError)) return null
   const { kind, sqlState = kind } = (error as MeshError).details
   return faultAt(peerId, code, sqlState)
 }

@@ -69,12 +69,13 @@ export class Rescues {
   mayLeaveAfter(read: WaitingRead, fault: Departure): boolean {
     const [record, nowMs] = [this.#recordOf(read), this.#deps.clock.nowMs()]
     const [outline] = outlinesOf(read) ?? []
-    if (outline !== undefined && isExhaustion(fault.code)) {
-      if (read.left.some(({ code }) => code === fault.code))
-        record.handleExhaustsAll(nowMs, outline)
-      if (record.exhaustsAll(nowMs, outline)) return false
-    }
-    return mayLeave(read) && this.#otherCopy(read, fault) !== null
+    const { code } = fault
+    const canLeave = mayLeave(read) && this.#otherCopy(read, fault) !== null
+    if (outline === undefined || code === 'frozen' || code === 'no-connection') return canLeave
+    // Two replicas may share their damage, but a third copy would be used up like the others.
+    if (read.left.some((one) => one.code === code) && (!canLeave || isExhaustion(code)))
+      record.handleFailsEverywhere(nowMs, outline, fault)
+    return canLeave && !record.failsEverywhere(nowMs, outline, fault)
   }
 
   handleLeft(read: WaitingRead, departure: Departure): void {
@@ -82,12 +83,11 @@ export class Rescues {
     this.#recordOf(read).handleDeparture(this.#deps.clock.nowMs(), departure, outlinesOf(read)?.[0])
   }
 
-  /** The read cannot be repeated, so it stays. Later reads need not meet the same trouble. */
+  /** A read that cannot leave is overdue, or has met damage. Later reads need not do so. */
   handleStuck(read: WaitingRead, trouble: Departure): void {
     const [outline] = outlinesOf(read) ?? []
-    // Other errors may be the statement's own, and so may any that it has met at two copies.
-    const isOfCopy = trouble.code === 'overdue' || trouble.code === 'damaged'
-    if (outline === undefined || read.left.length > 0 || !isOfCopy) return
+    // Trouble that a read has met at two copies is its own.
+    if (outline === undefined || read.left.length > 0) return
     this.#recordOf(read).handleStuck(this.#deps.clock.nowMs(), trouble, outline)
   }
 

@@ -24,6 +24,7 @@ const SCHEMA = `CREATE TABLE items AS SELECT 1 AS id;
     END$$;
   CREATE FUNCTION or_zero() RETURNS int STABLE LANGUAGE plpgsql AS $$
     BEGIN RETURN (SELECT id FROM items); EXCEPTION WHEN query_canceled THEN RETURN 0; END$$;
+  CREATE FUNCTION text_of(path text) RETURNS text STABLE LANGUAGE sql AS 'SELECT pg_read_file(path)';
   CREATE EXTENSION dblink`
 const WAITING = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
 
@@ -217,6 +218,16 @@ describe.skipIf(postgresBin === null)('a sick server', () => {
       expect(await primary.sql('SELECT count(*) FROM noise')).toBe('1')
     },
   )
+
+  it('blames no server for a missing file that a statement in a snapshot has named', async () => {
+    const read = `SELECT inet_server_port() AS port FROM items, text_of`
+    const ask = await logIn(peers[0]!.port)
+    await settle(() => ask(`${read}('PG_VERSION')`), primary)
+    await ask('BEGIN ISOLATION LEVEL REPEATABLE READ')
+    await expect(ask(`${read}('none')`)).rejects.toMatchObject({ code: '58P01' })
+    await ask('ROLLBACK')
+    expect(await ask(`${read}('PG_VERSION')`)).toBe(primary.port)
+  })
 
   it('cancels no read at the primary if that could change an answer', async () => {
     const hint = '/*+ rdb: consistency=eventual */'

@@ -80,7 +80,7 @@ describe('the copies that reads avoid', () => {
   it('get one line with the reason and the busiest other copies, and one when reads are back', () => {
     const { avoided, log, answer, pass, leave } = setUp()
     pass(5, () => answer('a'))
-    pass(3, leave('a', overdue, ['d', 'c', 'c', 'b', 'b', 'b']))
+    pass(5, leave('a', overdue, ['d', 'c', 'c', 'b', 'b', 'b']))
     expect(avoided.list()).toMatchObject([{ database: 'shop', name: 'a', code: 'overdue' }])
     pass(20, leave('a', overdue))
     expect(avoided.counters).toEqual({ slowHereEntered: 1, slowHere: 1 })
@@ -125,7 +125,7 @@ describe('the copies that reads avoid', () => {
 
   it('name damage that a slow copy turns out to have', () => {
     const { log, pass, leave } = setUp()
-    pass(3, leave('a', overdue))
+    pass(5, leave('a', overdue))
     pass(10, leave('a', damaged))
     expect(log.lines).toEqual([
       expect.stringContaining('keeps reads waiting'),
@@ -151,7 +151,7 @@ describe('the copies that reads avoid', () => {
 
   it('do not claim that reads are back before one has run there', () => {
     const { log, answer, pass, leave } = setUp()
-    pass(3, leave('c', overdue))
+    pass(5, leave('c', overdue))
     pass(80, () => answer('b'))
     expect(log.lines[1]).toMatch(/^info Reads of shop may go back to c, after /)
   })

@@ -29,6 +29,10 @@ const AT_LIMIT_RATIO = 1 / 4
 const DAMAGED = { ms: 300_000, afterSuccessMs: 15_000 } as const
 /** A sick copy that gets no trial for this long is given a new chance. */
 const UNTRIED_MS = 60_000
+/** A statement is slow for some of its parameters if other copies are this often about as slow. */
+const VARIES = { timeRatio: 0.75, answers: 3, answersRatio: 1 / 32 } as const
+/** The lock of a migration makes reads overdue too, so their first trials come sooner. */
+const OVERDUE_PAUSE_RATIO = 1 / 4
 const STATEMENTS_MAX = 32
 const IGNORED_MAX = 256
 
@@ -53,6 +57,9 @@ interface Compared {
   elsewhereMs: number | null
   /** Whether it has been slow at the copy again, although reads avoided that. */
   hasStayed?: true
+  /** The answers of other copies, and those among them that were about as slow. */
+  answers?: number
+  slowAnswers?: number
 }
 
 /** A time without suspicion, and the number of false ones in a row. */
@@ -80,7 +87,7 @@ export class CopyHealth {
   #relapses = 0
   readonly #statements = new RecentMap<string, Compared>(STATEMENTS_MAX)
   /** The statements whose times are no sign for now. Some cannot move, such as those that lock. */
-  readonly #ignored = new RecentMap<string, Trust>(IGNORED_MAX)
+  readonly #ignored = new RecentMap<string, Trust & { upToMs: number }>(IGNORED_MAX)
   /** The answers of this copy and of others in the present period of its recovery. */
   #recovery = { here: 0, elsewhere: 0, hasQueued: false }
   /** `answers` counts those of other copies, and `warmAtMs` is when their cold ones had come. */
@@ -110,8 +117,9 @@ export class CopyHealth {
     return this.state === 'healthy' && nowMs >= this.#trust[sign].untilMs
   }
 
-  ignores(nowMs: number, outline: string): boolean {
-    return nowMs < (this.#ignored.get(outline)?.untilMs ?? -Infinity)
+  ignores(nowMs: number, outline: string, ms: number): boolean {
+    const ignored = this.#ignored.get(outline)
+    return ignored !== undefined && nowMs < ignored.untilMs && ms <= ignored.upToMs
   }
 
   /** Ends a state whose time is over. Call it before the other methods. */
@@ -155,7 +163,8 @@ export class CopyHealth {
     if (!isNews) return
     this.state = 'sick'
     this.#trialAtMs = Infinity
-    this.#untilMs = nowMs + Math.min(slowTrialMsMax, slowTrialMs * 2 ** this.#relapses++)
+    const firstMs = slowTrialMs * (trouble.code === 'overdue' ? OVERDUE_PAUSE_RATIO : 1)
+    this.#untilMs = nowMs + Math.min(slowTrialMsMax, firstMs * 2 ** this.#relapses++)
   }
 
   /**
@@ -202,6 +211,11 @@ export class CopyHealth {
     if (known !== undefined)
       known.elsewhereMs = (read.workMs + (known.elsewhereMs ?? read.workMs)) / 2
     this.#recovery.elsewhere++
+    if (known !== undefined && this.isSlow && varies(known, read)) {
+      this.#ignore(nowMs, read.outline, 2 * Math.max(known.hereMs, read.aloneMs))
+      this.#statements.delete(read.outline)
+      return this.#statements.size === 0 ? this.#clear() : undefined
+    }
     if (this.state !== 'suspected') return
     // The other copy may be cold, so its first answers can confirm a suspicion but not refute it.
     const suspicion = this.#suspicion
@@ -243,13 +257,15 @@ export class CopyHealth {
     const firstMs = sign === 'long' && isRefuted ? TRUSTED.ms : slowTrialMs
     const msMax = sign === 'long' ? TRUSTED.msMax : slowTrialMsMax
     trust.untilMs = nowMs + Math.min(msMax, firstMs * 2 ** trust.times++)
-    for (const [outline, { hasStayed, elsewhereMs }] of this.#statements) {
-      if (hasStayed !== true || elsewhereMs !== null) continue
-      const times = (this.#ignored.get(outline)?.times ?? 0) + 1
-      const untilMs = nowMs + Math.min(TRUSTED.msMax, (TRUSTED.ms / 4) * 2 ** times)
-      this.#ignored.set(outline, { untilMs, times })
-    }
+    for (const [outline, { hasStayed, elsewhereMs }] of this.#statements)
+      if (hasStayed === true && elsewhereMs === null) this.#ignore(nowMs, outline, Infinity)
     this.#clear()
+  }
+
+  #ignore(nowMs: number, outline: string, upToMs: number): void {
+    const times = (this.#ignored.get(outline)?.times ?? 0) + 1
+    const untilMs = nowMs + Math.min(TRUSTED.msMax, (TRUSTED.ms / 4) * 2 ** times)
+    this.#ignored.set(outline, { untilMs, times, upToMs })
   }
 
   #clear(): void {
@@ -259,4 +275,11 @@ export class CopyHealth {
     this.#trialAtMs = Infinity
     this.#statements.clear()
   }
+}
+
+/** Counts an answer of another copy. Returns whether the statement is often as slow there. */
+function varies(known: Compared, { aloneMs }: Answered): boolean {
+  known.answers = (known.answers ?? 0) + 1
+  known.slowAnswers = (known.slowAnswers ?? 0) + Number(aloneMs >= VARIES.timeRatio * known.hereMs)
+  return known.slowAnswers >= Math.max(VARIES.answers, VARIES.answersRatio * known.answers)
 }

@@ -28,7 +28,7 @@ const SURPRISE_MAX = 10
 export const OVERDUE = { usualRatio: 10, longestRatio: 2, ms: 500, ifUnwellMs: 100 } as const
 /** A healthy copy loses at most one overdue read in this time, so that a flood does not grow. */
 const DEPARTURE_PAUSE_MS = 250
-const EXHAUSTS_ALL_MS = 60_000
+const FAILS_EVERYWHERE_MS = 60_000
 const COPIES_MAX = 1_024
 
 export interface AnsweredRead {
@@ -149,13 +149,14 @@ export class ReadRecord {
     return !hasLeft && nowMs >= this.#copyOf(peerId).departedAtMs + DEPARTURE_PAUSE_MS
   }
 
-  /** Whether a statement has lately used up the memory or the disk of two copies in a row. */
-  exhaustsAll(nowMs: number, outline: string): boolean {
-    return nowMs < (this.statements.get(outline)?.exhaustsAllUntilMs ?? -Infinity)
+  /** Whether a statement has lately met this fault at each copy that it has tried. */
+  failsEverywhere(nowMs: number, outline: string, { code, error = code }: Trouble): boolean {
+    const failure = this.statements.get(outline)?.failure
+    return failure?.text === error && nowMs < failure.untilMs
   }
 
-  handleExhaustsAll(nowMs: number, outline: string): void {
-    this.statements.add(outline).exhaustsAllUntilMs = nowMs + EXHAUSTS_ALL_MS
+  handleFailsEverywhere(nowMs: number, outline: string, { code, error = code }: Trouble): void {
+    this.statements.add(outline).failure = { text: error, untilMs: nowMs + FAILS_EVERYWHERE_MS }
   }
 
   handleAnswer(nowMs: number, read: AnsweredRead): void {
@@ -183,7 +184,7 @@ export class ReadRecord {
     }
     const lateRatio = known?.lateRatio ?? 0
     const sign =
-      isCompared || health.ignores(nowMs, outline)
+      isCompared || health.ignores(nowMs, outline, ms)
         ? null
         : suspicion.handleRead(nowMs, { outline, ms, isLate, lateRatio })
     if (sign !== null) this.#handleSign(nowMs, read, sign, { hereMs: ms, usualMs, aloneMs })
@@ -267,9 +268,9 @@ export class ReadRecord {
   handleRescue(nowMs: number, departure: Departure, elsewhereMs: number, outline?: string): void {
     const { peerId, ...trouble } = departure
     const { hereMs } = trouble
+    const statement = outline === undefined ? undefined : this.statements.get(outline)
     if (hereMs !== undefined && !isFarLonger(hereMs, elsewhereMs, this.#options))
       return this.#bePatient(outline, elsewhereMs)
-    const statement = outline === undefined ? undefined : this.statements.get(outline)
     if (statement !== undefined && hereMs !== undefined)
       statement.longestMs = Math.max(elsewhereMs, statement.usual.mean)
     const { health } = this.#copyOf(peerId)
@@ -284,7 +285,7 @@ export class ReadRecord {
     const state = this.healthOf(nowMs, peerId)?.state
     const { health } = this.#copyOf(peerId)
     if (state === 'sick' || state === 'recovering') return health.blame(nowMs, trouble, outline)
-    if (health.ignores(nowMs, outline) || !this.#heeds(nowMs, peerId, 'late')) return
+    if (health.ignores(nowMs, outline, hereMs) || !this.#heeds(nowMs, peerId, 'late')) return
     health.suspect(nowMs, 'late', trouble, [[outline, hereMs]])
     this.unwell.set(peerId, health)
   }

@@ -39,8 +39,8 @@ export class Statement {
   longestMs = 0
   /** The share of its runs that took several times as long as usual. */
   lateRatio = 0
-  /** Until then it stays at a copy whose memory or disk it exhausts, since it did so at two. */
-  exhaustsAllUntilMs = -Infinity
+  /** The fault that it has met at every copy. Until that time, it does not leave for that one. */
+  failure: { readonly text: string; readonly untilMs: number } | null = null
 
   /** The first runs pay for plans and empty caches, so they say nothing about later ones. */
   get isKnown(): boolean {

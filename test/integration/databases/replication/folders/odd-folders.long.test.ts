@@ -186,6 +186,12 @@ describe('the follower of a strict folder with odd files', () => {
     })
   })
 
+  it("does not hide a broken file at the source behind the follower's last version", async () => {
+    await expect(source.query('FROM pattern', { database: 'odd' })).rejects.toMatchObject({
+      code: 'ERR_TABLE_FILE',
+    })
+  })
+
   it('names the stand-ins of an export', async () => {
     expect(await control({ method: 'database-export', path: mesh.at('export') })).toHaveProperty(
       'view.standIns',

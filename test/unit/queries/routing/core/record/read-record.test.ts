@@ -231,3 +231,40 @@ describe('a cheap statement', () => {
     expect(['q', 'report'].map(isCheap)).toEqual([true, false])
   })
 })
+
+describe('a statement that is slow for some parameters', () => {
+  /** The slow ones come in a row, so the copy is blamed at first. */
+  function blamed() {
+    const opened = open()
+    opened.read('a', 130, { times: 3 })
+    opened.read('b', 10, { times: 20 })
+    expect(opened.state()).toBe('sick')
+    opened.read('b', 120, { times: 3 })
+    return opened
+  }
+
+  it('clears a copy once it has been as slow at another, and raises no new suspicion', () => {
+    const { read, state } = blamed()
+    expect(state()).toBe('healthy')
+    read('a', 150, { times: 16 })
+    expect(state()).toBe('healthy')
+  })
+
+  it('still shows a copy at which it takes far longer than that', () => {
+    const { read, state } = blamed()
+    read('a', 1_000, { times: 8 })
+    expect(state()).toBe('suspected')
+  })
+})
+
+it('remembers for a minute the one error that a statement has met everywhere', () => {
+  const { record } = open()
+  const error = { code: 'failing', error: 'error XX000' } as const
+  record.handleFailsEverywhere(0, 'q', error)
+  expect([
+    record.failsEverywhere(59_000, 'q', error),
+    record.failsEverywhere(61_000, 'q', error),
+    record.failsEverywhere(0, 'other', error),
+    record.failsEverywhere(0, 'q', { code: 'damaged', error: 'error XX001' }),
+  ]).toEqual([true, false, false, false])
+})
