@@ -124,7 +124,7 @@ function faultIn(error: unknown, { owner, peerId }: WaitingRead): Departure | nu
   const code = faultOf(error)
   if (code === null) return null
   // The files of a source are the truth. A follower would answer from the version before.
-  const isSource = owner.isReplicated && owner.isPrimaryAt(peerId)
+  const isSource = owner.primary?.peerId === peerId
   if (isSource && code === 'damaged' && isOfDataFile(error as MeshError)) return null
   const { kind, sqlState = kind } = (error as MeshError).details
   return faultAt(peerId, code, sqlState)

@@ -252,7 +252,7 @@ describe('a statement that is slow for some parameters', () => {
 
   it('still shows a copy at which it takes far longer than that', () => {
     const { read, state } = blamed()
-    read('a', 1_000, { times: 8 })
+    read('a', 1_000, { times: 3 })
     expect(state()).toBe('suspected')
   })
 })
