@@ -24,6 +24,8 @@ const SETTLED_MS = 3_000
 /** A shorter lag comes and goes with bursts of writes. */
 const BEHIND_MS = 2_000
 const NAMES_MAX = 3
+/** In a flood, a slow copy still gets reads. With this many, they have not left it. */
+const IN_USE = { reads: 5, ratio: 1 / 8 } as const
 
 export interface AvoidedCopiesDeps {
   readonly selfPeerId: string
@@ -110,7 +112,9 @@ export class AvoidedCopies {
       ...watch.answers.keys(),
       ...spells.keys(),
     ])) {
-      const trouble = troubleAt(database, record, peerId, nowMs)
+      const found = troubleAt(database, record, peerId, nowMs)
+      const isInUse = found?.code === 'slow' && keepsShare(peerId, watch.answers, before)
+      const trouble = isInUse ? undefined : found
       if (trouble === undefined && !spells.has(peerId)) continue
       copies ??= copiesOf(database, selfPeerId)
       const isUp = copies.get(peerId)
@@ -188,6 +192,12 @@ export function busiestOf(now: Answers, before: Answers, fits: (id: string) => b
 /** Returns "a, b and c". */
 export function listOf(names: readonly string[]): string {
   return new Intl.ListFormat('en-GB').format(names)
+}
+
+function keepsShare(peerId: string, now: Answers, before: Answers): boolean {
+  const readsAt = (id: string): number => (now.get(id) ?? 0) - (before.get(id) ?? 0)
+  const all = [...now.keys()].reduce((sum, id) => sum + readsAt(id), 0)
+  return readsAt(peerId) >= Math.max(IN_USE.reads, IN_USE.ratio * all)
 }
 
 function newSpell(nowMs: number, before: Answers): Spell {

@@ -92,6 +92,19 @@ describe('the copies that reads avoid', () => {
     expect([avoided.list(), avoided.counters.slowHere]).toEqual([[], 0])
   })
 
+  it('do not include a slow copy that keeps its share of a flood', () => {
+    const { log, record, clock, pass, answer } = setUp()
+    const slow = { code: 'slow', hereMs: 50 } as const
+    const flood = (to: string[]) => () => {
+      for (let count = 0; count < 10; count++) to.forEach(answer)
+      record.handleRescue(clock.nowMs(), { peerId: 'a', ...slow }, 5, outline)
+    }
+    pass(10, flood(['a', 'b', 'c']))
+    expect(log.lines).toEqual([])
+    pass(5, flood(['b', 'c']))
+    expect(log.lines).toEqual([expect.stringContaining('at a answers slowly')])
+  })
+
   it('get no line for a hiccup, nor for another one some seconds later', () => {
     const { log, answer, pass, leave, change } = setUp()
     pass(1, leave('a', overdue))
