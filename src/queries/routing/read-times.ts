@@ -147,13 +147,13 @@ export class ReadTimes {
     // An overload has its own rules.
     if (suspect === undefined || suspect.overloaded || (suspect === local && local.strain))
       return false
-    if (sign === 'late') return others.length > 0 || (suspect !== local && local.ready)
-    if ((suspect.cpuPercent ?? 0) >= BUSY_CPU_PERCENT) return false
-    if (suspect === local && !this.#isHostIdle) return false
     // Peers that share the reads are compared by their paces, and a trial would only add queues.
     const record = this.recordOf(database)
     if (suspect !== local && others.some((one) => record.isPaceKnown(clock.nowMs(), one.peerId)))
       return false
+    if (sign === 'late') return others.length > 0 || (suspect !== local && local.ready)
+    if ((suspect.cpuPercent ?? 0) >= BUSY_CPU_PERCENT) return false
+    if (suspect === local && !this.#isHostIdle) return false
     if (database.copyAt(peerId)?.engineKind === 'postgres') return others.length > 0
     // Long reads are the ordinary work of DuckDB, so there most peers must report far shorter ones.
     const reportsMs = others.flatMap(({ serviceMs }) => serviceMs ?? [])
