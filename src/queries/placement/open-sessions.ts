@@ -7,6 +7,7 @@ import type { Access } from '../../engines/engine.ts'
 import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
 import type { HeldCopy, Review } from '../routing/core/held-copy.ts'
 import type { Plan } from '../routing/core/plan-route.ts'
+import { SHORT_READ_MS } from '../routing/core/record/statement-times.ts'
 import type { RouteQuestion, Router, RouterDeps } from '../routing/router.ts'
 import { FROM_CLIENT, type Routable } from './routable.ts'
 import type { ConnectRequest } from './types.ts'
@@ -23,11 +24,16 @@ type Deps = Pick<RouterDeps, 'databases' | 'localView' | 'balance' | 'clock'>
  */
 export const QUEUE_MOVE_MS = 50
 
+/** A review costs the node as much as forwarding a read, so short reads take turns at it too. */
+const QUEUE_REVIEW_MS = 10
+
 export class OpenSessions {
   readonly #deps: Deps
   readonly #router: Router
   /** By database: when a session last left a queue. */
   readonly #movedMs = new WeakMap<object, number>()
+  /** When a session with short reads last compared its queue with the others, and stayed. */
+  #stayedMs = -Infinity
 
   constructor(deps: Deps, router: Router) {
     this.#deps = deps
@@ -68,8 +74,12 @@ export class OpenSessions {
 
   /** Whether a session should leave its copy's queue before its next read. */
   leavesQueue(session: OpenSession, peerId: string): boolean {
-    if (!this.isBusy(peerId) || this.#awaitsTurn(session)) return false
-    return this.review(session, { peerId, leavesFor: 'queue' }).outcome === 'move'
+    if (!this.isBusy(peerId) || this.#awaitsTurn(session, peerId)) return false
+    const [nowMs, isShort] = [this.#deps.clock.nowMs(), (session.costMs ?? Infinity) < SHORT_READ_MS]
+    if (isShort && nowMs < this.#stayedMs + QUEUE_REVIEW_MS) return false
+    const leaves = this.review(session, { peerId, leavesFor: 'queue' }).outcome === 'move'
+    if (isShort && !leaves) this.#stayedMs = nowMs
+    return leaves
   }
 
   /** Decides whether a session should take a new connection for its next read. */
@@ -77,15 +87,16 @@ export class OpenSessions {
     const { databases, clock } = this.#deps
     const review = this.#router.review(questionOf(session, 'read'), held)
     if (review.isForQueue !== true) return review
-    if (this.#awaitsTurn(session)) return { ...review, outcome: 'stay' }
+    if (this.#awaitsTurn(session, held.peerId)) return { ...review, outcome: 'stay' }
     this.#movedMs.set(databases.get(session.database), clock.nowMs())
     return review
   }
 
-  /** Beside a local copy, short reads stay there, and the others must leave its queue at once. */
-  #awaitsTurn({ database, costMs = Infinity }: OpenSession): boolean {
+  /** Reads leave the queue of the local copy at once, because they take the CPU from this node. */
+  #awaitsTurn({ database, costMs = Infinity }: OpenSession, peerId: string): boolean {
     const owner = this.#deps.databases.get(database)
-    if (owner.local !== null || costMs >= QUEUE_MOVE_MS) return false
+    const isLocal = owner.local !== null && owner.copyAt(peerId) === owner.local
+    if (isLocal || costMs >= (owner.local === null ? QUEUE_MOVE_MS : SHORT_READ_MS)) return false
     return this.#deps.clock.nowMs() - (this.#movedMs.get(owner) ?? -Infinity) < QUEUE_MOVE_MS
   }
 

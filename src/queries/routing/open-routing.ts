@@ -96,7 +96,12 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
     directory.usesForecasts = options.forecast === 'on'
     const { nameOf, self } = membership
     const avoided = new AvoidedCopies({ ...deps, selfPeerId: self.peerId, nameOf, readTimes })
-    load.listeners.add({ handleReading: () => avoided.review() })
+    load.listeners.add({
+      handleReading: ({ processCpuPercent }) => {
+        readTimes.forwarding.handleReading(clock.nowMs(), processCpuPercent)
+        avoided.review()
+      },
+    })
     return {
       directory,
       avoided,

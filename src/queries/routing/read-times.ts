@@ -11,6 +11,7 @@ import { perShape, shapeOf } from '../../sql/postgres-shape.ts'
 import type { RoutingOptions } from './core/options.ts'
 import { canRelieve } from './core/pressure.ts'
 import { isFarLonger } from './core/record/copy-health.ts'
+import { ForwardingCost } from './core/record/forwarding-cost.ts'
 import { ReadRecord } from './core/record/read-record.ts'
 import { SHORT_READ_MS } from './core/record/statement-times.ts'
 import type { Sign } from './core/record/suspicion.ts'
@@ -49,6 +50,7 @@ export interface TimedStatement {
 export class ReadTimes {
   readonly #deps: ReadTimesDeps
   readonly #records = new WeakMap<Database, ReadRecord>()
+  readonly forwarding = new ForwardingCost()
 
   constructor(deps: ReadTimesDeps) {
     this.#deps = deps
@@ -90,7 +92,7 @@ export class ReadTimes {
       const isCheap =
         local === null
           ? usualMs < SHORT_READ_MS
-          : local.engineKind === 'postgres' && times.isCheap(nowMs, outline)
+          : local.engineKind === 'postgres' && times.isCheap(nowMs, outline, this.forwarding.ms)
       if (!isCheap) costMs = Math.max(costMs, usualMs)
     }
     return costMs
@@ -118,6 +120,7 @@ export class ReadTimes {
     const [record, outline] = [this.recordOf(database), outlineOf(sql)]
     if (!isRead) return record.statements.handleOther(outline)
     const [distanceMs, isLocal] = [copy.roundTripMs ?? 0, peerId === selfPeerId]
+    this.forwarding.handleRead(!isLocal)
     // Statements that run at once share the cores. A quota of less than a core lets a single short
     // statement run at full speed.
     const coresEach = running === 1 ? 1 : Math.min(1, monitor.cores / running)

@@ -14,6 +14,7 @@ import { measuredLatencyMs } from './core/explain-candidates.ts'
 import { reviewHeld, type HeldCopy, type Review } from './core/held-copy.ts'
 import { parseRoutingOptions, ROUTING_OPTIONS, type RoutingOptions } from './core/options.ts'
 import { firstOf, planRoute, type Plan, type PlanInput } from './core/plan-route.ts'
+import { FIRST_FORWARD_MS } from './core/record/forwarding-cost.ts'
 import { ReadRecord, type Departure } from './core/record/read-record.ts'
 import { lowest } from './core/strategies/choices.ts'
 import { nearest } from './core/strategies/nearest.ts'
@@ -192,7 +193,7 @@ export class Router {
   }
 
   #measuredFor(question: RouteQuestion, owner: Database, level: ReadLevel): Measured | undefined {
-    const { balance, routeTo, clock } = this.#deps
+    const { balance, readTimes, routeTo, clock } = this.#deps
     if (balance === undefined || owner.cluster !== null) return undefined
     const { request, costMs = Infinity } = question
     const { reads, isReplicated } = owner
@@ -205,6 +206,7 @@ export class Router {
     const usualMs = costMs === 0 ? shortMs : costMs === Infinity ? meanMs : costMs
     return {
       usualMs,
+      forwardMs: readTimes?.forwarding.ms ?? FIRST_FORWARD_MS,
       distanceMsTo: (peer) => {
         const directMs = owner.copyAt(peer.peerId)?.roundTripMs
         if (routeTo(peer.peerId) === null) return directMs ?? measuredLatencyMs(peer)

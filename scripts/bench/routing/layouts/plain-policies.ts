@@ -1,6 +1,6 @@
 /** Plain balancers, which choose among the copies that the product's rule allows. */
 import { randomInteger } from '../../../../src/base/core/random.ts'
-import { WORTH_FORWARDING_MS } from '../../../../src/queries/routing/core/record/statement-times.ts'
+import { FIRST_FORWARD_MS } from '../../../../src/queries/routing/core/record/forwarding-cost.ts'
 import { isPressed, type Entry, type Host, type Policy } from './run.ts'
 
 export const PLAIN_POLICIES: Readonly<Record<string, Policy>> = {
@@ -25,7 +25,7 @@ export const PLAIN_POLICIES: Readonly<Record<string, Policy>> = {
  * short reads stay, since forwarding them costs a real host more than answering them.
  */
 function allowed({ layout, hosts, home, inFlight }: Entry, medianMs: number): readonly number[] {
-  if (home !== null && medianMs * (hosts[home]?.slowness ?? 1) <= WORTH_FORWARDING_MS) return [home]
+  if (home !== null && medianMs * (hosts[home]?.slowness ?? 1) <= FIRST_FORWARD_MS) return [home]
   const all = hosts.map((_, at) => at)
   const healthy = all.filter((at) => !layout.hasReports || hosts[at]?.monitor.overloaded === false)
   if (home === null) return healthy.length > 0 ? healthy : all

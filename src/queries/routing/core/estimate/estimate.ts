@@ -13,7 +13,6 @@ import { nearest } from '../strategies/nearest.ts'
 import type { AnswerEstimate, CopyView } from '../types.ts'
 import type { Measured } from './measured.ts'
 import type { Pace } from '../record/pace-fit.ts'
-import { WORTH_FORWARDING_MS } from '../record/statement-times.ts'
 
 export interface Estimated extends AnswerEstimate {
   readonly copy: CopyView
@@ -86,7 +85,7 @@ function queueAt(
   copy: CopyView,
   { alone, perStatement }: Pace,
   { local, peers, options }: Situation,
-  { statementsAt, questionMs, waitingForPosition, fullCores, usualMs }: Measured,
+  { statementsAt, questionMs, waitingForPosition, fullCores, usualMs, forwardMs }: Measured,
 ): number {
   const { count, connecting } = statementsAt(copy.peerId)
   let forCpu = perStatement * count
@@ -102,7 +101,7 @@ function queueAt(
       relayed += there.count + there.connecting
     // Relaying a long read takes only a part of its time, unless the host has none to spare.
     const all =
-      count + relayed * (local.overloaded ? 1 : Math.min(1, WORTH_FORWARDING_MS / usualMs))
+      count + relayed * (local.overloaded ? 1 : Math.min(1, forwardMs / usualMs))
     forCpu = Math.max(perStatement * all, alone * ((all + 1) / fullCores - 1))
   }
   // Each statement that ends frees a connection.

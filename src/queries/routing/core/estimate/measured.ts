@@ -18,6 +18,8 @@ export interface NodeStatements {
 export interface Measured {
   /** The usual time of the read without a queue. */
   readonly usualMs: number
+  /** The CPU time that this node needs to forward a read. */
+  readonly forwardMs: number
   /** The shortest recent round trip on the way that the read would take; null if unmeasured. */
   readonly distanceMsTo: (peer: PeerView) => number | null
   readonly paceAt: (peerId: string) => Pace

@@ -41,8 +41,14 @@ export function soonest(field: Field, situation: Situation, measured: Measured):
   return { first, others: preferred.filter((one) => one !== first) }
 }
 
-/** A peer yields only if it has a queue: distance sends no read to an overloaded copy. */
-function outruns(reserve: Estimated, best: Estimated, { local, options }: Situation): boolean {
+/**
+ * A peer yields only if it has a queue: distance sends no read to an overloaded copy. The exception
+ * is a short read, which stays if the local copy answers before the read could reach the peer.
+ */
+function outruns(reserve: Estimated, best: Estimated, situation: Situation): boolean {
+  const { request, local, options } = situation
+  const isShortHere = reserve.copy === local && (request.costMs ?? Infinity) < SHORT_READ_MS
+  if (isShortHere && reserve.totalMs < wayMsOf(best) - options.tieMs) return true
   if (best.copy !== local && best.queueMs === 0) return false
   // Both copies cost the shorter of their two ways in any case.
   const [bestWayMs, reserveWayMs] = [wayMsOf(best), wayMsOf(reserve)]

@@ -7,8 +7,6 @@ import { COLD_ANSWERS } from './paces.ts'
 
 /** A move costs a session about a millisecond, which a shorter read cannot make up for. */
 export const SHORT_READ_MS = 5
-/** Forwarding takes a tunnel, a question for the position, and often a change of connection. */
-export const WORTH_FORWARDING_MS = 2
 /** Subtracting the round trip leaves no finer resolution than this. */
 export const WORK_MS_MIN = 0.1
 
@@ -19,12 +17,15 @@ const LONGEST_FADE = 2 ** (-1 / 256)
 /** The share of late runs is the mean of about this many. */
 const LATE_RUNS = 128
 /**
- * Other programs and stalls only add time, so a statement is cheap if this share of its runs is.
+ * Other programs and stalls only add time, so a statement's cost is that of its quickest third of
+ * runs. Each run moves the cost by a step: up by one factor, or down by two.
  */
-const CHEAP_RUNS_RATIO = 1 / 3
+const COST_STEP = 1.05
 const COST_RUNS = { min: 4, max: 32, halfLifeMs: 120_000 } as const
 /** A statement that usually takes longer is not tried at an overloaded copy to learn its cost. */
 const WORTH_TRYING_MS = 20
+/** To forward a transaction, the node also forwards its BEGIN and its COMMIT. */
+const MESSAGES_OF_TRANSACTION = 3
 /** A read that takes this long is a report, which may follow in any transaction for 10 minutes. */
 const REPORT = { fromMs: 50, withinMs: 600_000 } as const
 const STATEMENTS_MAX = 2_048
@@ -32,8 +33,10 @@ const STATEMENTS_MAX = 2_048
 /** All times are those without a queue. */
 export class Statement {
   readonly usual = new FadingMean()
-  /** The share of its runs at the local copy that cost less than forwarding does. */
-  readonly cheap = new FadingMean()
+  /** What a run at the local copy costs this host. */
+  costMs = Infinity
+  /** Counts the recent runs at the local copy. */
+  readonly localRuns = new FadingMean()
   runs = 0
   /** Its longest recent run. Some statements are slow for certain parameters, at every copy. */
   longestMs = 0
@@ -45,6 +48,14 @@ export class Statement {
   /** The first runs pay for plans and empty caches, so they say nothing about later ones. */
   get isKnown(): boolean {
     return this.runs > COLD_ANSWERS
+  }
+
+  handleLocalRun(nowMs: number, costMs: number): void {
+    const age = nowMs / COST_RUNS.halfLifeMs
+    if (this.localRuns.samplesAt(age) < COST_RUNS.min) this.costMs = Math.min(this.costMs, costMs)
+    else if (costMs > this.costMs) this.costMs *= COST_STEP
+    else this.costMs = Math.max(costMs, this.costMs / COST_STEP ** 2)
+    this.localRuns.add(age, 1, COST_RUNS.max)
   }
 }
 
@@ -62,8 +73,8 @@ export class StatementTimes {
   readonly #anyRead = new FadingMean()
   readonly #shortRead = new FadingMean()
   #reads = 0
-  /** The time that forwarding saves the local server on an average read. */
-  #savedMs = 0
+  /** What an average read costs this host at the local copy. */
+  #anyCostMs = 0
   #report = { ms: 0, atMs: -Infinity }
 
   get isEmpty(): boolean {
@@ -91,18 +102,18 @@ export class StatementTimes {
   }
 
   /**
-   * Whether a statement costs the local server less than forwarding would. One that has never run
+   * Whether a statement costs the local server less than `forwardMs`. One that has never run
    * moves, as an analyst's query should. If it is quick elsewhere, it gets a few runs here. A
    * statement such as BEGIN counts as an average read, since any may follow it.
    */
-  isCheap(nowMs: number, outline: string): boolean {
+  isCheap(nowMs: number, outline: string, forwardMs: number): boolean {
     const statement = this.#statements.get(outline)
     if (statement === undefined) return false
-    const { runs, cheap, usual } = statement
-    if (runs === 0) return this.#savedMs < WORTH_FORWARDING_MS
-    return cheap.samplesAt(nowMs / COST_RUNS.halfLifeMs) < COST_RUNS.min
+    const { runs, localRuns, costMs, usual } = statement
+    if (runs === 0) return this.#anyCostMs < MESSAGES_OF_TRANSACTION * forwardMs
+    return localRuns.samplesAt(nowMs / COST_RUNS.halfLifeMs) < COST_RUNS.min
       ? usual.mean < WORTH_TRYING_MS
-      : cheap.mean >= CHEAP_RUNS_RATIO
+      : costMs < forwardMs
   }
 
   /** Takes a statement that is no read. */
@@ -124,7 +135,7 @@ export class StatementTimes {
   /** Returns the statement's usual time. `age` is that of the paces. */
   handleRun(nowMs: number, age: number, outline: string, run: Run): number {
     const statement = this.#statements.get(outline) ?? this.add(outline)
-    const { usual, cheap } = statement
+    const { usual } = statement
     // A cold run counts only until there is a later one.
     const isCold = statement.runs++ <= COLD_ANSWERS
     usual.add(age / USUAL_HALF_LIVES, run.countedMs, isCold ? 1 : Infinity)
@@ -134,12 +145,9 @@ export class StatementTimes {
     if (usual.mean < SHORT_READ_MS) this.#shortRead.add(age, usual.mean)
     if (usual.mean >= REPORT.fromMs && statement.runs > 1)
       this.#report = { ms: usual.mean, atMs: nowMs }
-    if (run.costMs !== undefined) {
-      const isCheap = Number(run.costMs < WORTH_FORWARDING_MS)
-      cheap.add(nowMs / COST_RUNS.halfLifeMs, isCheap, COST_RUNS.max)
-    }
-    const savedMs = cheap.mean >= CHEAP_RUNS_RATIO ? 0 : Math.min(REPORT.fromMs, usual.mean)
-    this.#savedMs += (savedMs - this.#savedMs) / COST_RUNS.max
+    if (run.costMs !== undefined) statement.handleLocalRun(nowMs, run.costMs)
+    const costMs = Math.min(REPORT.fromMs, usual.mean, statement.costMs)
+    this.#anyCostMs += (costMs - this.#anyCostMs) / COST_RUNS.max
     return usual.mean
   }
 }
