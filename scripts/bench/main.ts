@@ -8,7 +8,7 @@ process.exitCode = await runMenu('bench', {
   everyday: ['everyday statements, beside the last release', built('everyday/main.ts')],
   calls: ['the function calls of a read, beside recorded counts', built('calls/main.ts')],
   overload: ['what three servers carry, beside Pgpool-II', built('overload/main.ts')],
-  spike: ['reads at an overloaded host, beside an idle copy', built('spike/main.ts')],
+  spike: ['reads at an overloaded host, beside HAProxy', built('spike/main.ts')],
   trouble: ['reads while one copy is sick, beside HAProxy', built('trouble/main.ts')],
   distance: ['pages with a far primary, beside a direct connection', fromSources('distance.ts')],
   postgres: ['the library on PostgreSQL, beside pg', built('postgres.ts')],

@@ -24,11 +24,12 @@ export async function offerDuring<T>(
   const random = createRandom(seed)
   const ended = new AbortController()
   const send = async (dueMs: number): Promise<void> => {
+    const lateMs = performance.now() - dueMs
     try {
       const isAway = await read(drawRange(random))
-      samples.push({ dueMs, tookMs: performance.now() - dueMs, isAway })
+      samples.push({ dueMs, lateMs, tookMs: performance.now() - dueMs, isAway })
     } catch (error) {
-      samples.push({ dueMs, tookMs: Infinity, isAway: false, error: String(error) })
+      samples.push({ dueMs, lateMs, tookMs: Infinity, isAway: false, error: String(error) })
     }
   }
   const offer = async (): Promise<unknown> => {

@@ -1,13 +1,21 @@
-/** Runs all ways, combinations, rounds and events of an engine on one site. */
+/** Runs all ways, combinations, rounds and events of an engine. */
 import { createRandom } from '../../../src/base/core/random.ts'
+import { medianOf } from '../../sim/statistics.ts'
 import { undoAll } from '../overload/cleanup.ts'
-import { type CombinationName, COMBINATIONS, describeCombination } from './combinations.ts'
-import { type EventName, EVENTS, type Stage } from './events.ts'
+import {
+  type Combination,
+  type CombinationName,
+  COMBINATIONS,
+  describeCombination,
+  drawRowCount,
+  rowsOf,
+} from './combinations.ts'
+import { type EventName, EVENTS, floorOfSurge, type Outcome, type Stage } from './events.ts'
 import { errorsOf, figuresOf, nameOf, type Row } from './figures.ts'
 import { interrupt, pause } from './interrupt.ts'
 import { tell } from './progress.ts'
-import { type Engine, findOverloaded, resize, type Site, startSite } from './site.ts'
-import { drawSeconds } from './tables.ts'
+import { type Engine, findOverloaded, resize, type Site, startFloor, startSite } from './site.ts'
+import { drawSeconds, pair, show } from './tables.ts'
 import {
   type Clients,
   CONNECTIONS,
@@ -19,11 +27,12 @@ import {
 } from './ways.ts'
 
 /** Each connection of a client runs this many reads before any is timed. */
-const WARM_UP = { mesh: 12, balanced: 9, idle: 1, twin: 4 } as const
-const CAPACITY_MS = 2_000
+const WARM_UP = { mesh: 12, twin: 4, floor: 4 } as const
+const TIMED_READS = 51
+const CAPACITY_MS = 1_500
 /** A node also counts the load of the whole machine, so other work there can keep it overloaded. */
 const CALM_MS_MAX = 60_000
-const POLL_MS = 500
+const POLL_MS = 250
 
 export interface Plan {
   readonly checkout: string
@@ -32,18 +41,38 @@ export interface Plan {
   readonly events: readonly EventName[]
   readonly rounds: number
   readonly eventMs: number
+  readonly hasBaselines: boolean
+  readonly hasRecovery: boolean
   readonly showsSeconds: boolean
 }
 
+/** A surge at a whole core would need more than the two cores that the bench asks for. */
+export function eventsOf(name: CombinationName, events: readonly EventName[]): EventName[] {
+  return events.filter((event) => COMBINATIONS[name].quota !== null || event === 'neighbour')
+}
+
 export async function measureEngine(engine: Engine, plan: Plan): Promise<Row[]> {
+  const rows: Row[] = []
+  // A node counts its cores at its start, so pinned hosts need a site of their own.
+  for (const isPinned of [false, true]) {
+    const combinations = plan.combinations.filter(
+      (name) =>
+        (COMBINATIONS[name].quota === null) === isPinned && eventsOf(name, plan.events).length > 0,
+    )
+    if (combinations.length > 0)
+      rows.push(...(await measureSite(engine, isPinned, { ...plan, combinations })))
+  }
+  return rows
+}
+
+async function measureSite(engine: Engine, isPinned: boolean, plan: Plan): Promise<Row[]> {
   try {
     tell(`${engine}: starting four hosts`)
-    const site = await startSite(engine, plan.checkout)
+    const site = await startSite(engine, plan.checkout, isPinned)
     const writeFailure = startWrites(site)
+    const floorPort = plan.hasBaselines ? await startFloor(site) : null
     const opened = new Map<Way, Clients>()
-    for (const way of plan.ways) opened.set(way, await openClients(site, way))
-    tell(`${engine}: warming up`)
-    for (const clients of opened.values()) await warmUp(site, clients)
+    for (const way of plan.ways) opened.set(way, await openClients(site, way, floorPort))
     const rows: Row[] = []
     for (const combination of plan.combinations)
       for (const [way, clients] of opened)
@@ -59,38 +88,73 @@ async function measureRounds(
   site: Site,
   clients: Clients,
   names: Pick<Row, 'engine' | 'way' | 'combination'>,
-  { events, rounds, eventMs, showsSeconds }: Plan,
+  { events, rounds, eventMs, hasRecovery, showsSeconds }: Plan,
 ): Promise<Row[]> {
-  const combination = COMBINATIONS[names.combination]
-  const draw: Stage['drawRange'] = (random) => drawRange(site.engine, combination.rows, random)
-  resize(site, combination.cores)
+  const combination: Combination = COMBINATIONS[names.combination]
+  const draw: Stage['drawRange'] = (random) =>
+    drawRange(site.engine, drawRowCount(combination, random), random)
+  tell(`${names.combination}: ${describeCombination(combination)}`)
+  resize(site, 1)
+  await warmUp(clients, draw)
+  const readMs: number[] = []
+  for (const rows of rowsOf(combination))
+    readMs.push(await timeRead(clients.twin, (random) => drawRange(site.engine, rows, random)))
+  resize(site, combination.quota ?? 1)
   const capacity = await measureCapacity(clients.twin, draw)
-  tell(`${describeCombination(combination)}: a host answers ${capacity.toFixed(0)} reads a second`)
-  const stage = { site, clients, drawRange: draw, capacity, busy: combination.busy, eventMs }
-  const rows = events.map((event): Row => ({ ...names, event, capacity, rounds: [] }))
+  const times = readMs.map((ms) => show(ms, 2)).join(' or ')
+  tell(`a read takes ${times} ms, and a host answers ${show(capacity)} a second`)
+
+  const stage = { site, clients, drawRange: draw, capacity, combination, eventMs, hasRecovery }
+  const series = eventsOf(names.combination, events).map((event) => ({
+    row: { ...names, event, capacity, readMs },
+    outcomes: [] as Outcome[],
+  }))
   for (let round = 1; round <= rounds; round++)
-    for (const row of rows) {
-      await waitUntilCalm(site)
-      tell(`${nameOf(row)}, round ${round}`)
+    for (const { row, outcomes } of series) {
+      if (hasRecovery || row.event === 'peak') await waitUntilCalm(site)
       const outcome = await EVENTS[row.event]({ ...stage, seed: round })
       interrupt.throwIfAborted()
-      row.rounds.push(figuresOf(outcome))
-      for (const error of new Set(errorsOf(outcome))) tell(`warning: a read failed: ${error}`)
+      outcomes.push(outcome)
+      const { medianMs, p95Ms, awayPercent } = figuresOf(outcome)
+      tell(
+        `${nameOf(row)}, round ${round}: ${pair(medianMs, p95Ms)} ms, ${show(awayPercent)} % away`,
+      )
       if (showsSeconds) process.stderr.write(drawSeconds(outcome))
     }
-  return rows
+  const surges = series.find(({ row }) => row.event === 'surge')?.outcomes ?? []
+  if (clients.floor !== null)
+    for (const [at, outcome] of surges.entries())
+      surges[at] = {
+        ...outcome,
+        floor: await floorOfSurge({ ...stage, seed: at + 1 }, clients.floor),
+      }
+  interrupt.throwIfAborted()
+  for (const error of new Set(series.flatMap(({ outcomes }) => outcomes.flatMap(errorsOf))))
+    tell(`warning: a read failed: ${error}`)
+  return series.map(({ row, outcomes }) => ({ ...row, rounds: outcomes.map(figuresOf) }))
 }
 
-/** Opens the connections, and lets the nodes compile their code. */
-async function warmUp({ engine }: Site, clients: Clients): Promise<void> {
+/** Opens the connections, and lets the nodes compile their code and learn the statements. */
+async function warmUp(clients: Clients, draw: Stage['drawRange']): Promise<void> {
   const random = createRandom(0)
   for (const name of Object.keys(WARM_UP) as Array<keyof Clients>) {
     const connection = async (): Promise<void> => {
-      for (let reads = 0; reads < WARM_UP[name]; reads++)
-        await clients[name](drawRange(engine, COMBINATIONS.usual.rows, random))
+      for (let reads = 0; reads < WARM_UP[name]; reads++) await clients[name]?.(draw(random))
     }
     await Promise.all(Array.from({ length: CONNECTIONS }, connection))
   }
+}
+
+/** Returns the median time of reads that run one after the other. */
+async function timeRead(read: Read, draw: Stage['drawRange']): Promise<number> {
+  const random = createRandom(0)
+  const times: number[] = []
+  while (times.length < TIMED_READS) {
+    const fromMs = performance.now()
+    await read(draw(random))
+    times.push(performance.now() - fromMs)
+  }
+  return medianOf(times)
 }
 
 /** Returns the reads a second of one client that sends them back to back. */

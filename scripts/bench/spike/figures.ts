@@ -1,20 +1,29 @@
 /** The figures of an event, in one round and over all rounds. */
-import { medianOf } from '../../sim/statistics.ts'
+import { medianOf, quantileOf } from '../../sim/statistics.ts'
 import type { CombinationName } from './combinations.ts'
 import type { EventName, Outcome, Trace } from './events.ts'
-import { awayShare, countSwings, type Sample, secondsUntil, timeAt, within } from './samples.ts'
+import {
+  awayShare,
+  countSwings,
+  NOTICE_MS,
+  type Sample,
+  secondsUntil,
+  timeAt,
+  within,
+} from './samples.ts'
 import type { Engine } from './site.ts'
 import type { Way } from './ways.ts'
 
-/** A node has this long to notice an event. The times of the reads count from then on. */
-const NOTICE_MS = 1_000
+/** With a smaller share of forwarded reads, the node's CPU time says little about them. */
+const FORWARDED_SHARE_MIN = 0.8
 
 /** A peak has no baselines, and nothing leaves or comes back. */
 export interface Figures {
+  readonly perSecond: number
   readonly medianMs: number
   readonly p95Ms: number
-  readonly bestMedianMs?: number
-  readonly bestP95Ms?: number
+  readonly floorMedianMs?: number
+  readonly floorP95Ms?: number
   readonly localMedianMs?: number
   readonly localP95Ms?: number
   readonly awayPercent: number
@@ -22,6 +31,12 @@ export interface Figures {
   readonly backSeconds?: number
   readonly swings: number
   readonly cpuPerReadMs: number
+  /** All of the node's CPU time over the forwarded reads, so an upper bound. */
+  readonly cpuPerForwardedMs?: number
+  /** The 95th percentile of the load generator's delay, in the event or its worst baseline. */
+  readonly lateMs: number
+  /** The use of the load generator's cores, in the event or its worst baseline. */
+  readonly machinePercent: number
   /** The reads of the event that ran elsewhere. */
   readonly moved: number
   /** The reads that failed, those of the baselines included. */
@@ -35,23 +50,32 @@ export interface Row {
   readonly event: EventName
   /** The reads a second that one host answers. */
   readonly capacity: number
-  readonly rounds: Figures[]
+  /** The median time of each of the combination's reads at an idle copy. */
+  readonly readMs: readonly number[]
+  readonly rounds: readonly Figures[]
 }
 
-export function nameOf({ engine, way, combination, event }: Row): string {
+export function nameOf({ engine, way, combination, event }: Omit<Row, 'rounds'>): string {
   return `${engine} ${way} ${combination} ${event}`
 }
 
 export function figuresOf(outcome: Outcome): Figures {
-  const { mesh, best, local, cpuMs, leftShare, backSeconds } = outcome
+  const { mesh, floor, local, cpuMs, leftShare, backSeconds } = outcome
   const all = within(mesh.samples, mesh)
-  const counted = leftShare === undefined ? all : noticed(mesh)
+  const counted = outcome.isBrief === true ? all : noticed(mesh)
+  // Behind a queue, the node spends its CPU on other reads than those that are due.
+  const answered = mesh.samples.filter(
+    ({ dueMs, tookMs }) => dueMs + tookMs >= mesh.fromMs + NOTICE_MS && dueMs + tookMs < mesh.toMs,
+  )
+  const forwardedShare = awayShare(answered)
+  const traces = [mesh, floor, local].flatMap((trace) => trace ?? [])
   return {
+    perSecond: (1000 * all.length) / (mesh.toMs - mesh.fromMs),
     medianMs: timeAt(counted, 0.5),
     p95Ms: timeAt(counted, 0.95),
-    ...(best && {
-      bestMedianMs: timeAt(noticed(best), 0.5),
-      bestP95Ms: timeAt(noticed(best), 0.95),
+    ...(floor && {
+      floorMedianMs: timeAt(noticed(floor), 0.5),
+      floorP95Ms: timeAt(noticed(floor), 0.95),
     }),
     ...(local && {
       localMedianMs: timeAt(noticed(local), 0.5),
@@ -63,27 +87,39 @@ export function figuresOf(outcome: Outcome): Figures {
     }),
     ...(backSeconds !== undefined && { backSeconds }),
     swings: countSwings(mesh.samples, mesh),
-    cpuPerReadMs: cpuMs / all.length,
+    cpuPerReadMs: cpuMs / answered.length,
+    ...(forwardedShare >= FORWARDED_SHARE_MIN && {
+      cpuPerForwardedMs: cpuMs / (forwardedShare * answered.length),
+    }),
+    lateMs: Math.max(...traces.map(latenessOf)),
+    machinePercent: Math.max(...traces.map(({ machinePercent }) => machinePercent)),
     moved: all.filter(({ isAway }) => isAway).length,
     errors: errorsOf(outcome).length,
   }
 }
 
-export function errorsOf({ mesh, best, local }: Outcome): string[] {
-  return [mesh, best, local]
+export function errorsOf({ mesh, floor, local }: Outcome): string[] {
+  return [mesh, floor, local]
     .flatMap((trace) => trace?.samples ?? [])
     .flatMap(({ error }) => error ?? [])
 }
 
 /** Returns medians, but the sums of `moved` and `errors`, of which no round may have any. */
 export function summaryOf({ rounds }: Row): Figures {
-  const names = Object.keys(rounds[0] ?? {}) as Array<keyof Figures>
-  const entries = names.map((name) => {
-    const values = rounds.map((round) => round[name] ?? NaN)
+  const names = new Set(rounds.flatMap((round) => Object.keys(round) as Array<keyof Figures>))
+  const entries = Array.from(names, (name) => {
+    const values = rounds.flatMap((round) => round[name] ?? [])
     const isSum = name === 'moved' || name === 'errors'
     return [name, isSum ? values.reduce((sum, value) => sum + value) : medianOf(values)]
   })
   return Object.fromEntries(entries) as Figures
+}
+
+function latenessOf(trace: Trace): number {
+  return quantileOf(
+    noticed(trace).map(({ lateMs = 0 }) => lateMs),
+    0.95,
+  )
 }
 
 function noticed({ samples, fromMs, toMs }: Trace): Sample[] {

@@ -3,6 +3,8 @@ import { quantileOf } from '../../sim/statistics.ts'
 
 export interface Sample {
   readonly dueMs: number
+  /** How long after `dueMs` the load generator sent the read. */
+  readonly lateMs?: number
   /** From when the read was due; Infinity if it failed. */
   readonly tookMs: number
   readonly isAway: boolean
@@ -14,6 +16,8 @@ export interface Span {
   readonly toMs: number
 }
 
+/** A node has this long to notice an event. Times and CPU count from then on. */
+export const NOTICE_MS = 1_000
 /** Reads have moved if their share holds for this long. */
 export const HOLD_MS = 1_500
 /** A swing turns the share of a second by this much. */
@@ -54,14 +58,20 @@ export function secondsUntil(
 ): number {
   const isThere = ({ isAway, error }: Sample): boolean =>
     error === undefined && isAway === (side === 'away')
-  const first = within(samples, span)
-    .filter(isThere)
+  // One pass over a sliding window, because the load generator calls this while it sends reads.
+  const sorted = samples
+    .filter(({ dueMs }) => dueMs >= span.fromMs)
     .sort((one, other) => one.dueMs - other.dueMs)
-    .find(({ dueMs }) => {
-      const next = within(samples, { fromMs: dueMs, toMs: dueMs + HOLD_MS })
-      return next.filter(isThere).length >= share * next.length
-    })
-  return ((first?.dueMs ?? Infinity) - span.fromMs) / 1000
+  let [end, there] = [0, 0]
+  for (const [start, first] of sorted.entries()) {
+    if (first.dueMs >= span.toMs) break
+    for (let next = sorted[end]; next && next.dueMs < first.dueMs + HOLD_MS; next = sorted[++end])
+      if (isThere(next)) there++
+    if (!isThere(first)) continue
+    if (there >= share * (end - start)) return (first.dueMs - span.fromMs) / 1000
+    there--
+  }
+  return Infinity
 }
 
 /** Counts how often the share of reads that are away turns round. Its first rise is no swing. */

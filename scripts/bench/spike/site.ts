@@ -1,6 +1,6 @@
 /**
  * Three hosts of a mesh, each with a copy and a node: the primary, the entry and an idle one. A
- * fourth host, the twin, is like the entry but outside the mesh. Reads that are not forwarded run
+ * fourth host, the twin, is like the entry but outside the mesh. The baselines run
  * there, so they can be measured while the entry's node recovers.
  */
 import { copyFile } from 'node:fs/promises'
@@ -10,7 +10,9 @@ import { DATABASE } from '../overload/application.ts'
 import { createHosts, defer } from '../overload/cleanup.ts'
 import type { Host } from '../overload/host.ts'
 import { createDuckdbFile, startNodes, startServers } from '../overload/systems.ts'
+import { startHaproxy } from './haproxy.ts'
 import { interrupt } from './interrupt.ts'
+import { createPinnedHosts } from './pinned-hosts.ts'
 
 export const ENGINES = ['postgres', 'duckdb'] as const
 export type Engine = (typeof ENGINES)[number]
@@ -21,6 +23,8 @@ const SCHEMA = `CREATE TABLE sales (id integer PRIMARY KEY, shop integer, amount
   INSERT INTO sales SELECT n, n % 50, n % 997 FROM generate_series(1, ${SALES}) AS numbers (n)`
 /** A short period keeps the stalls of a throttled host below the 15 ms that the targets allow. */
 export const PERIOD_US = 10_000
+/** The highest priority that a node gives itself. */
+const FLOOR_NICE = -10
 
 export interface Place {
   readonly host: Host
@@ -34,6 +38,8 @@ export interface Place {
 export interface Site extends Readonly<Record<'primary' | 'entry' | 'idle' | 'twin', Place>> {
   readonly engine: Engine
   readonly checkout: string
+  /** Whether the entry and the twin share one core without a quota, and all else has the others. */
+  readonly isPinned: boolean
 }
 
 interface Copy {
@@ -41,9 +47,13 @@ interface Copy {
   readonly serverPort: number | null
 }
 
-/** Each host has a whole core, until `resize` makes it smaller. */
-export async function startSite(engine: Engine, checkout: string): Promise<Site> {
-  const hosts = createHosts(4, 1, PERIOD_US)
+/** Each host has a quota of one core until `resize` makes it smaller. Pinned hosts have no quota. */
+export async function startSite(
+  engine: Engine,
+  checkout: string,
+  isPinned: boolean,
+): Promise<Site> {
+  const hosts = isPinned ? createPinnedHosts() : createHosts(4, 1, PERIOD_US)
   const copies = engine === 'postgres' ? await startPostgres(hosts) : await createDuckdb()
   const start = async (from: number, to: number): Promise<Place[]> => {
     interrupt.throwIfAborted()
@@ -61,7 +71,14 @@ export async function startSite(engine: Engine, checkout: string): Promise<Site>
   }
   const [primary, entry, idle] = (await start(0, 3)) as [Place, Place, Place]
   const [twin] = (await start(3, 4)) as [Place]
-  return { engine, checkout, primary, entry, idle, twin }
+  return { engine, checkout, isPinned, primary, entry, idle, twin }
+}
+
+/** Starts HAProxy on the twin, where it only copies bytes to the idle copies. Returns its port. */
+export async function startFloor({ primary, idle, twin }: Site): Promise<number> {
+  const ports = [idle, primary].map(({ port, serverPort }) => serverPort ?? port)
+  const options = { host: twin.host, nice: FLOOR_NICE, checksHealth: false }
+  return await startHaproxy((await createMesh()).folder, ports, options)
 }
 
 export function resize({ primary, entry, idle, twin }: Site, cores: number): void {

@@ -6,44 +6,51 @@ import { nameOf, type Row, summaryOf } from './figures.ts'
 import { awayShare, bySecond, type Sample, timeAt } from './samples.ts'
 
 export function drawRows(rows: readonly Row[]): string {
-  const times = ['through node', 'idle copy', 'not forwarded']
+  const times = ['read ms', 'reads/s', 'through node', 'floor', 'not forwarded']
+  const moves = ['away %', 'left s', 'back s', 'swings']
   const table = draw(
-    ['event', ...times, 'away %', 'left s', 'back s', 'swings', 'CPU ms', 'all medians'],
+    ['event', ...times, ...moves, 'CPU ms', 'CPU ms away', 'machine %', 'all medians'],
     rows.map((row) => {
       const figures = summaryOf(row)
       return [
         nameOf(row),
+        row.readMs.map((ms) => show(ms, 2)).join(' + '),
+        show(figures.perSecond),
         pair(figures.medianMs, figures.p95Ms),
-        pair(figures.bestMedianMs, figures.bestP95Ms),
+        pair(figures.floorMedianMs, figures.floorP95Ms),
         pair(figures.localMedianMs, figures.localP95Ms),
         show(figures.awayPercent),
         show(figures.leftSeconds, 1),
         show(figures.backSeconds, 1),
         show(figures.swings),
-        show(figures.cpuPerReadMs, 1),
-        row.rounds.map(({ medianMs }) => show(medianMs)).join(', '),
+        show(figures.cpuPerReadMs, 2),
+        show(figures.cpuPerForwardedMs, 2),
+        show(figures.machinePercent),
+        row.rounds.map(({ medianMs }) => show(medianMs, medianMs < 10 ? 1 : 0)).join(', '),
       ]
     }),
   )
-  return `Times are median / 95th percentile in ms. CPU is the entry node's, for each read.\n${table}`
+  return `Times are median / 95th percentile in ms. "read ms" is the time of a read at an idle copy.
+CPU is the entry node's, for each read. "CPU ms away" is for each forwarded read, if most are forwarded.
+${table}`
 }
 
 /** Draws each second from the start of an event until the reads are back. */
-export function drawSeconds({ mesh, best, local }: Outcome): string {
+export function drawSeconds({ mesh, floor, local }: Outcome): string {
   const toMs = Math.max(...mesh.samples.map(({ dueMs }) => dueMs), mesh.toMs)
-  const [bests, locals] = [best, local].map(
+  const [floors, locals] = [floor, local].map(
     (trace?: Trace) => trace && bySecond(trace.samples, trace),
   )
   const times = (reads: readonly Sample[] = []): string =>
     pair(timeAt(reads, 0.5), timeAt(reads, 0.95))
   return draw(
-    ['second', 'reads', 'away %', 'through node', 'idle copy', 'not forwarded'],
+    ['second', 'reads', 'away %', 'through node', 'floor', 'not forwarded'],
     bySecond(mesh.samples, { ...mesh, toMs }).map((reads, second) => [
       `${second}`,
       `${reads.length}`,
       show(100 * awayShare(reads)),
       times(reads),
-      times(bests?.[second]),
+      times(floors?.[second]),
       times(locals?.[second]),
     ]),
   )

@@ -1,4 +1,4 @@
-/** The clients: one through the entry's node, and one straight to each copy. */
+/** The clients: one through the entry's node, and one for each baseline. */
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import pg from 'pg'
@@ -7,6 +7,7 @@ import { Semaphore } from '../../../src/base/semaphore.ts'
 import type * as Library from '../../../src/index.ts'
 import { DATABASE } from '../overload/application.ts'
 import { defer } from '../overload/cleanup.ts'
+import { LOOKUP } from './combinations.ts'
 import { interrupt } from './interrupt.ts'
 import { type Engine, type Place, SALES, type Site } from './site.ts'
 
@@ -20,41 +21,45 @@ const WRITE_EVERY_MS = 500
 /** DuckDB sums this many rows in about the time in which PostgreSQL sums one. */
 export const DUCKDB_ROWS_RATIO = 25
 
-/** The first and the last id that a read sums. */
+/** The first and the last id that a read sums. A look-up has the same id twice. */
 export type Range = [number, number]
 /** Runs a read, and resolves to whether it ran on another host than the one that was asked. */
 export type Read = (range: Range) => Promise<boolean>
 
 export interface Clients {
   readonly mesh: Read
-  readonly idle: Read
+  /** Goes straight to the twin's copy. */
   readonly twin: Read
-  /** Goes straight to the copy of the mesh that has the fewest open reads. */
-  readonly balanced: Read
+  /** Goes through HAProxy on the twin to the idle copies; null without baselines. */
+  readonly floor: Read | null
 }
 
 export function drawRange(engine: Engine, postgresRows: number, random: Random): Range {
-  const rows = postgresRows * (engine === 'duckdb' ? DUCKDB_ROWS_RATIO : 1)
-  const first = randomInteger(random, SALES - rows)
-  return [first, first + rows]
+  const ratio = engine === 'duckdb' && postgresRows !== LOOKUP ? DUCKDB_ROWS_RATIO : 1
+  const rows = postgresRows * ratio
+  const first = 1 + randomInteger(random, SALES - rows)
+  return [first, first + rows - 1]
 }
 
-export async function openClients(site: Site, way: Way): Promise<Clients> {
+export async function openClients(
+  site: Site,
+  way: Way,
+  floorPort: number | null,
+): Promise<Clients> {
+  const { entry, twin } = site
   const throughNode = async (place: Place, route?: string): Promise<Read> =>
     way === 'pg' ? throughPort(site, place, route) : await throughLibrary(site, place, route)
   // A DuckDB file is reached only through its node.
-  const straight = async (place: Place): Promise<Read> =>
-    bounded(
-      place.serverPort === null
-        ? await throughNode(place, 'local-only')
-        : throughPort(site, { ...place, port: place.serverPort }),
-    )
-  const idle = await straight(site.idle)
+  const route = twin.serverPort === null ? 'local-only' : undefined
   return {
-    mesh: bounded(await throughNode(site.entry)),
-    idle,
-    twin: await straight(site.twin),
-    balanced: balanced([await straight(site.entry), idle, await straight(site.primary)]),
+    mesh: bounded(await throughNode(entry)),
+    twin: bounded(
+      twin.serverPort === null
+        ? await throughNode(twin, route)
+        : throughPort(site, { ...twin, port: twin.serverPort }),
+    ),
+    floor:
+      floorPort === null ? null : bounded(throughPort(site, { ...twin, port: floorPort }, route)),
   }
 }
 
@@ -69,10 +74,23 @@ export function startWrites({ primary }: Site): () => Error | undefined {
   return () => failure
 }
 
-export function reportSql(engine: Engine): string {
-  const port = engine === 'postgres' ? ', inet_server_port() AS port' : ''
-  return `SELECT shop, sum(amount) AS total${port} FROM sales
+export function reportSql(engine: Engine, column = 'total'): string {
+  return `SELECT shop, sum(amount) AS ${column}${portColumn(engine)} FROM sales
     WHERE id BETWEEN $1 AND $2 GROUP BY shop ORDER BY 2 DESC LIMIT 3`
+}
+
+/**
+ * Each length of a range has its own statement. A node can then tell the reads of a mix apart, and
+ * what it has learned in one combination does not mislead it in the next.
+ */
+export function statementOf(engine: Engine, [first, last]: Range): [string, number[]] {
+  return first === last
+    ? [`SELECT shop, amount${portColumn(engine)} FROM sales WHERE id = $1`, [first]]
+    : [reportSql(engine, `total_of_${last - first + 1}`), [first, last]]
+}
+
+function portColumn(engine: Engine): string {
+  return engine === 'postgres' ? ', inet_server_port() AS port' : ''
 }
 
 function openPool(port: number, options?: string): pg.Pool {
@@ -91,11 +109,10 @@ function openPool(port: number, options?: string): pg.Pool {
 }
 
 function throughPort({ engine }: Site, { port, serverPort, node }: Place, route?: string): Read {
-  const sql = reportSql(engine)
   if (engine === 'postgres' || route !== undefined) {
     const pool = openPool(port, route === undefined ? undefined : `-c reedbase.route=${route}`)
     return async (range) => {
-      const { rows } = await pool.query<{ port?: number }>(sql, range)
+      const { rows } = await pool.query<{ port?: number }>(...statementOf(engine, range))
       return (rows[0]?.port ?? null) !== serverPort
     }
   }
@@ -108,7 +125,7 @@ function throughPort({ engine }: Site, { port, serverPort, node }: Place, route?
     }
     client.on('notice', note)
     try {
-      await client.query(sql, range)
+      await client.query(...statementOf(engine, range))
       if (ranOn === undefined) throw new Error('the node did not say where a read ran')
       return ranOn !== node.name
     } finally {
@@ -122,9 +139,9 @@ async function throughLibrary(site: Site, { node }: Place, route?: string): Prom
   const { connect } = (await import(library)) as typeof Library
   const client = await connect({ dataDir: node.dataDir })
   defer(() => client.close())
-  const sql = reportSql(site.engine)
   const options = { database: DATABASE, timeoutMs: TIMEOUT_MS, ...(route && { route }) }
-  return async (parameters) => {
+  return async (range) => {
+    const [sql, parameters] = statementOf(site.engine, range)
     const result = await client.query(sql, { ...options, parameters })
     const rows = []
     for await (const row of result.rows()) rows.push(row)
@@ -141,13 +158,4 @@ function bounded(read: Read): Read {
       interrupt.throwIfAborted()
       return read(range)
     })
-}
-
-function balanced(reads: readonly Read[]): Read {
-  const copies = reads.map((read) => ({ read, open: 0 }))
-  return (range) => {
-    const copy = copies.reduce((one, other) => (other.open < one.open ? other : one))
-    copy.open++
-    return copy.read(range).finally(() => copy.open--)
-  }
 }

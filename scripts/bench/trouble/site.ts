@@ -12,9 +12,9 @@ import { DATABASE } from '../overload/application.ts'
 import { createHosts, defer } from '../overload/cleanup.ts'
 import type { Host } from '../overload/host.ts'
 import { createDuckdbFile, startNodes } from '../overload/systems.ts'
+import { startHaproxy } from '../spike/haproxy.ts'
 import { interrupt } from '../spike/interrupt.ts'
 import { createMesh, type Engine, PERIOD_US } from '../spike/site.ts'
-import { startHaproxy } from './haproxy.ts'
 
 export const COPIES = ['primary', 'sick', 'spare'] as const
 export type CopyName = (typeof COPIES)[number]

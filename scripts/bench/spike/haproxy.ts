@@ -1,4 +1,4 @@
-/** HAProxy before PostgreSQL servers: least connections, and a health check each second. */
+/** HAProxy before PostgreSQL servers. A new client goes to the server with the fewest connections. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
@@ -8,13 +8,26 @@ import { join } from 'node:path'
 import { freePort } from '../../../test/support/processes/free-port.ts'
 import { until } from '../../../test/support/processes/nodes.ts'
 import { defer } from '../overload/cleanup.ts'
+import type { Host } from '../overload/host.ts'
 
 export const haproxyBin = ['/usr/sbin/haproxy', '/usr/local/sbin/haproxy'].find(existsSync) ?? null
 
+export interface HaproxyOptions {
+  readonly host?: Host
+  /** Applies as far as the system permits. */
+  readonly nice?: number
+  /** Whether HAProxy checks each server once a second. */
+  readonly checksHealth?: boolean
+}
+
 /** Returns the port for clients. */
-export async function startHaproxy(folder: string, servers: readonly number[]): Promise<number> {
+export async function startHaproxy(
+  folder: string,
+  servers: readonly number[],
+  { host, nice = 0, checksHealth = true }: HaproxyOptions = {},
+): Promise<number> {
   const port = await freePort()
-  const check = 'check inter 1s fall 2 rise 1 on-marked-down shutdown-sessions'
+  const check = checksHealth ? 'check inter 1s fall 2 rise 1 on-marked-down shutdown-sessions' : ''
   const config = join(folder, 'haproxy.cfg')
   await writeFile(
     config,
@@ -29,7 +42,7 @@ export async function startHaproxy(folder: string, servers: readonly number[]): 
   option pgsql-check user mesh
 ${servers.map((server) => `  server port${server} 127.0.0.1:${server} ${check}\n`).join('')}`,
   )
-  const child = spawn(haproxyBin as string, ['-db', '-f', config], {
+  const child = spawn('nice', ['-n', `${nice}`, haproxyBin as string, '-db', '-f', config], {
     stdio: ['ignore', 'ignore', 'pipe'],
   })
   const exited = once(child, 'exit')
@@ -37,6 +50,7 @@ ${servers.map((server) => `  server port${server} 127.0.0.1:${server} ${check}\n
     child.kill('SIGKILL')
     await exited
   })
+  host?.add(child.pid as number)
   let log = ''
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
     log = (log + text).slice(-10_000)
