@@ -28,7 +28,7 @@ export const COMBINATIONS = {
   crowded: { quota: 0.45, busy: 8, rows: 20_000 },
   brief: { quota: 0.5, busy: 3, rows: 5_000 },
   long: { quota: 0.6, busy: 6, rows: 36_000 },
-  tiny: { quota: 0.3, busy: 3, rows: 1_100 },
+  tiny: { quota: 0.3, busy: 3, rows: 600 },
   medium: { quota: 0.4, busy: 5, rows: 2_600 },
   lookup: { quota: 0.15, busy: 2, rows: LOOKUP },
   mixed: { quota: 0.4, busy: 4, rows: 1_200, longRows: 18_000 },

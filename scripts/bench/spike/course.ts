@@ -29,6 +29,8 @@ import {
 /** Each connection of a client runs this many reads before any is timed. */
 const WARM_UP = { mesh: 12, twin: 4, floor: 4 } as const
 const TIMED_READS = 51
+/** Reads that run back to back find the CPU's caches warm, and seem faster than they are. */
+const TIMED_GAP_MS = 5
 const CAPACITY_MS = 1_500
 /** A node also counts the load of the whole machine, so other work there can keep it overloaded. */
 const CALM_MS_MAX = 60_000
@@ -145,11 +147,12 @@ async function warmUp(clients: Clients, draw: Stage['drawRange']): Promise<void>
   }
 }
 
-/** Returns the median time of reads that run one after the other. */
+/** Returns the median time of single reads at a calm host. */
 async function timeRead(read: Read, draw: Stage['drawRange']): Promise<number> {
   const random = createRandom(0)
   const times: number[] = []
   while (times.length < TIMED_READS) {
+    await pause(TIMED_GAP_MS)
     const fromMs = performance.now()
     await read(draw(random))
     times.push(performance.now() - fromMs)

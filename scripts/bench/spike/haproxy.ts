@@ -1,4 +1,4 @@
-/** HAProxy before PostgreSQL servers. A new client goes to the server with the fewest connections. */
+/** HAProxy before PostgreSQL servers. It picks the server with the fewest connections. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'

@@ -47,7 +47,7 @@ interface Copy {
   readonly serverPort: number | null
 }
 
-/** Each host has a quota of one core until `resize` makes it smaller. Pinned hosts have no quota. */
+/** Each host has a quota of one core until `resize` lowers it. Pinned hosts have no quota. */
 export async function startSite(
   engine: Engine,
   checkout: string,
