@@ -1,8 +1,8 @@
 /** Knows what the reads of a database must see, and how far each copy has got. gate.ts decides. */
 import { background } from '../../base/background.ts'
 import type { ReadLevel } from '../../base/core/consistency.ts'
-import { dropOldest } from '../../base/core/recent-map.ts'
-import { SharedQuestion, type Finish } from '../../base/time/shared-question.ts'
+import { dropOldest, RecentMap } from '../../base/core/recent-map.ts'
+import { FAR_MS, SharedQuestion, type Finish } from '../../base/time/shared-question.ts'
 import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
 import { ClientRecord } from './client-record.ts'
 import type { Copy } from './copy.ts'
@@ -19,6 +19,8 @@ import { WriteReceipts } from './write-receipts.ts'
 /** Reads wait this long for the positions of the replicas. */
 const ANSWER_MS = 1_000
 const USED_MAX = 64
+/** A check has ended long before, because each of its questions has a timeout of its own. */
+const CHECK_MS = 5_000
 /** The lag is measured twice a second, so only a longer one shows that waiting is in vain. */
 const HOPELESS_LAG_MS = 2_000
 
@@ -56,6 +58,8 @@ export class FreshReads {
   readonly #used = new Set<string>()
   /** Those of them that have given no position since the primary went down. */
   readonly #silent = new Set<string>()
+  /** By peer: the check that the reads share which leave the local replica for that peer. */
+  readonly #checks = new RecentMap<string, SharedQuestion<string>>(USED_MAX)
   #hasCompared = false
   /** Whether reads leave the local copy because it is slow or sick. Routing sets this. */
   isLocalInDoubt = (): boolean => false
@@ -165,9 +169,7 @@ export class FreshReads {
    */
   #required(peerId: string, level: ReadLevel): Promise<string | null> {
     const usual = this.positions.required(peerId, level)
-    const isSick = (): boolean =>
-      this.isLocalInDoubt() || this.silence.isSilent(this.#deps.self.peerId)
-    if (!this.#leavesLocalReplica(peerId, level) || !isSick()) return usual
+    if (!this.#isLocalSick || !this.#leavesLocalReplica(peerId, level)) return usual
     const ofPrimary = Promise.all([this.#levelPeers.written(), this.positions.written()]).then(
       ([written, own]) => (written === null || own === null ? null : laterPosition(own, written)),
     )
@@ -175,6 +177,10 @@ export class FreshReads {
       usual.then((position) => position ?? ofPrimary),
       ofPrimary.then((position) => position ?? usual),
     ])
+  }
+
+  get #isLocalSick(): boolean {
+    return this.isLocalInDoubt() || this.silence.isSilent(this.#deps.self.peerId)
   }
 
   /** The time that a read for a replica waits for its questions while this host is starved. */
@@ -193,7 +199,8 @@ export class FreshReads {
   #leavesLocalReplica(peerId: string, level: ReadLevel): boolean {
     const { self, local, isPrimaryUp } = this.#deps
     if (level !== 'node' || peerId === self.peerId) return false
-    return local()?.engineKind === 'postgres' && local()?.isSource === false && isPrimaryUp()
+    const copy = local()
+    return copy?.engineKind === 'postgres' && !copy.isSource && isPrimaryUp()
   }
 
   /** Returns what such a read requires, unless the peer is behind the primary. */
@@ -220,13 +227,12 @@ export class FreshReads {
    * level.
    */
   whenReached({ peerId, level, asksPrimary }: StandingDemand, finish: Finish<string>): void {
-    const waitFor = (required: Promise<string | null>): void => {
-      const reached = required.then(async (position) =>
-        (await this.#getsSoon(peerId, position)) ? position : null,
-      )
-      background(reached.then(finish), () => finish(null))
-    }
-    if (!asksPrimary) return waitFor(this.requiredAt(peerId, level))
+    const waitFor = (required: Promise<string | null>): void =>
+      background(this.#ifReached(peerId, required).then(finish), () => finish(null))
+    if (!asksPrimary)
+      return this.#sharesCheck(peerId, level)
+        ? this.#checkAt(peerId).whenAnswered(finish)
+        : waitFor(this.requiredAt(peerId, level))
     this.positions.whenCommitted((position) => {
       if (position === null) waitFor(this.requiredAt(peerId, level))
       else if (level === 'latest' && this.#needsFloor(peerId))
@@ -236,10 +242,32 @@ export class FreshReads {
     })
   }
 
-  async #getsSoon(peerId: string, position: string | null): Promise<boolean> {
-    if (position === null) return false
-    if (this.progress.hasReached(peerId, position)) return true
-    return !(await this.isTooFarBehind(peerId, position)) && (await this.reaches(peerId, position))
+  /**
+   * Whether a read may wait for the check under way, and share the next one with other reads. That
+   * saves an overloaded host most of the work, but is too slow with a far or a silent server.
+   */
+  #sharesCheck(peerId: string, level: ReadLevel): boolean {
+    if (!this.#leavesLocalReplica(peerId, level) || this.positions.isPrimaryFar) return false
+    return (this.#deps.copies.copyAt(peerId)?.roundTripMs ?? FAR_MS) < FAR_MS && !this.#isLocalSick
+  }
+
+  #checkAt(peerId: string): SharedQuestion<string> {
+    let check = this.#checks.get(peerId)
+    if (check === undefined) {
+      const { defer, clock } = this.#deps
+      const ask = (): Promise<string | null> =>
+        this.#ifReached(peerId, this.requiredAt(peerId, 'node'))
+      this.#checks.set(peerId, (check = new SharedQuestion({ ask, defer, timeoutMs: CHECK_MS, clock })))
+    }
+    return check
+  }
+
+  /** Returns the required position if the copy has it, or gets it within a moment. */
+  async #ifReached(peerId: string, required: Promise<string | null>): Promise<string | null> {
+    const position = await required
+    if (position === null || this.progress.hasReached(peerId, position)) return position
+    if (await this.isTooFarBehind(peerId, position)) return null
+    return (await this.reaches(peerId, position)) ? position : null
   }
 
   /**

@@ -150,8 +150,12 @@ export class ServerPositions {
     const { watch } = this.#deps
     const read = (): void => background(this.#read().then(finish), () => finish(null))
     const { role, history } = watch.state
-    const isSteady = this.#isSnapshotSteady && role === 'primary' && history !== null
-    if (!isSteady || (watch.roundTripMs ?? 0) >= FAR_MS) return read()
+    if ((watch.roundTripMs ?? 0) >= FAR_MS || history === null) return read()
+    if (role !== 'primary') {
+      const lineage = lineageOf(watch.state) as Lineage
+      return watch.whenAnswered(REPLAYED_QUERY, (rows) => finish(positionAt(lineage, rows?.[0]?.[0])))
+    }
+    if (!this.#isSnapshotSteady) return read()
     watch.whenAnswered(SNAPSHOT_QUERY, (rows) => {
       const committed = this.#committed
       if (committed !== null && committed.snapshot === rows?.[0]?.[0]) finish(committed.position)
@@ -167,10 +171,8 @@ export class ServerPositions {
     const row =
       (await watch.queryServer(isPrimary ? COMMITTED_QUERY : REPLAYED_QUERY, []))?.[0] ?? []
     const [lsnText, , , , snapshot] = row
-    if (!isPrimary || typeof snapshot !== 'string') {
-      const lsn = parseLsn(lsnText ?? '')
-      return lsn === null ? null : writePosition({ ...(lineageOf(state) as Lineage), lsn })
-    }
+    if (!isPrimary || typeof snapshot !== 'string')
+      return positionAt(lineageOf(state) as Lineage, lsnText)
     // While no transaction ends, the log grows only by records that no read needs, such as those of
     // open transactions. The server may not send them to its replicas for many seconds.
     this.#isSnapshotSteady = this.#committed?.snapshot === snapshot
@@ -489,4 +491,9 @@ function historyOf(file: string): ReadonlyMap<number, bigint> {
     if (lsn !== null && /^\d+$/.test(timeline ?? '')) ends.set(Number(timeline), lsn)
   }
   return ends
+}
+
+function positionAt(lineage: Lineage, lsnText: string | null | undefined): string | null {
+  const lsn = parseLsn(lsnText ?? '')
+  return lsn === null ? null : writePosition({ ...lineage, lsn })
 }

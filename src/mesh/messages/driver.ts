@@ -10,13 +10,14 @@ import { SEND_LIFE_MS } from './core/options.ts'
 import { PeerRuns } from './core/runs.ts'
 import {
   type Confirmation,
+  type MessageKind,
   queueOf,
   type MessageFailure,
   type Outcome,
   type Outgoing,
   priorityOf,
 } from './core/types.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { isUnknownProtocol, type PeerStreams } from '../../base/streams/streams.ts'
 import {
@@ -56,6 +57,11 @@ export interface MessageDriverDeps {
 const RUN_BOUND = 2 ** 48
 /** Maximum bytes of confirmations and questions that wait for one peer. */
 const QUEUED_BYTES_MAX = 8 << 20
+/**
+ * No caller waits for the confirmation of a request or a reply, and sending each one would double
+ * the writes and wake-ups of a request. So a few small ones are confirmed together.
+ */
+const LATE_CONFIRMATION = { afterMs: 20, frames: 16, frameBytesMax: 1_024 } as const
 
 export class MessageDriver {
   readonly #deps: MessageDriverDeps
@@ -67,6 +73,9 @@ export class MessageDriver {
   readonly #timer: MachineTimer
   readonly #counters = { malformed: 0, stale: 0 }
   #isConfirming = false
+  #lateTimer: Timer | null = null
+  /** The frames that wait for a late confirmation. */
+  #lateFrames = 0
   #isStopped = false
 
   constructor(deps: MessageDriverDeps) {
@@ -142,6 +151,7 @@ export class MessageDriver {
   stop(): void {
     this.#isStopped = true
     this.#timer.stop()
+    this.#lateTimer?.cancel()
     this.#channels.stop()
     this.#perform(this.#outbox.stop())
   }
@@ -192,14 +202,15 @@ export class MessageDriver {
       this.#inbox.running(peerId).forEach(withdraw)
       this.#perform(this.#outbox.handleRun(peerId, run))
     }
-    this.#handleFrame(peerId, frame)
+    this.#handleFrame(peerId, frame, bytes.length)
   }
 
-  #handleFrame(peerId: string, frame: MessagesFrame): void {
+  #handleFrame(peerId: string, frame: MessagesFrame, frameBytes: number): void {
     switch (frame.kind) {
       case 'message':
         this.#begin(this.#inbox.handlePart(peerId, frame.part))
-        this.#confirmSoon()
+        if (frameBytes > LATE_CONFIRMATION.frameBytesMax) this.#confirmSoon()
+        else this.#confirmInTime(frame.part.kind)
         return
       case 'confirmation':
         if (frame.confirmation.run !== this.#run) return
@@ -238,7 +249,7 @@ export class MessageDriver {
   async #finishLater(message: Incoming, answer: Promise<Answer>): Promise<void> {
     this.#finish(message, await answer)
     this.#begin(this.#inbox.next(message.incomingQueue))
-    this.#confirmSoon()
+    this.#confirmInTime(message.kind)
   }
 
   #finish(message: Incoming, { form, body, failure }: Answer): void {
@@ -269,6 +280,15 @@ export class MessageDriver {
     if (effect !== null) this.#perform([effect])
   }
 
+  #confirmInTime(kind: MessageKind): void {
+    const mayWait = kind === 'request' || kind === 'reply'
+    if (!mayWait || ++this.#lateFrames > LATE_CONFIRMATION.frames) return this.#confirmSoon()
+    this.#lateTimer ??= this.#deps.clock.setTimer(LATE_CONFIRMATION.afterMs, () => {
+      this.#lateTimer = null
+      this.#confirmSoon()
+    })
+  }
+
   /** Schedules one confirmation for all messages handled in this turn of the event loop. */
   #confirmSoon(): void {
     if (this.#isConfirming) return
@@ -276,6 +296,7 @@ export class MessageDriver {
     setImmediate(
       guarded(() => {
         this.#isConfirming = false
+        this.#lateFrames = 0
         if (this.#isStopped) return
         for (const { peerId, confirmation } of this.#inbox.takeConfirmations())
           this.#confirm(peerId, confirmation)

@@ -159,7 +159,7 @@ export class DatabaseReview {
     if (!isAvoided && this.#holds(last, reader, nowMs)) return last
     const { hints, costMs, statements, chances } = reader
     const leavesFor = chances.areSpent(nowMs) ? 'any' : 'better'
-    const isCommon = !isAvoided && leavesFor === 'better' && !this.#sessions.isBusy(peerId)
+    const isCommon = !isAvoided && leavesFor === 'better' && !this.#sessions.isBusy(reader, peerId)
     const key = `${peerId} ${classOf(costMs)} ${classOf(statements)} ${JSON.stringify(hints)}`
     const known = isCommon ? this.#stays.get(key) : undefined
     if (known !== undefined && this.#holds(known, reader, nowMs)) return known

@@ -16,7 +16,7 @@ export type OpenSession = Pick<
   ConnectRequest<unknown>,
   'database' | 'hints' | 'costMs' | 'statements' | 'random'
 >
-type Deps = Pick<RouterDeps, 'databases' | 'localView' | 'balance' | 'clock'>
+type Deps = Pick<RouterDeps, 'self' | 'databases' | 'localView' | 'balance' | 'clock'>
 
 /**
  * A move costs the servers as much as several short reads, whose queues come and go in bursts. So
@@ -24,16 +24,11 @@ type Deps = Pick<RouterDeps, 'databases' | 'localView' | 'balance' | 'clock'>
  */
 export const QUEUE_MOVE_MS = 50
 
-/** A review costs the node as much as forwarding a read, so short reads take turns at it too. */
-const QUEUE_REVIEW_MS = 10
-
 export class OpenSessions {
   readonly #deps: Deps
   readonly #router: Router
   /** By database: when a session last left a queue. */
   readonly #movedMs = new WeakMap<object, number>()
-  /** When a session with short reads last compared its queue with the others, and stayed. */
-  #stayedMs = -Infinity
 
   constructor(deps: Deps, router: Router) {
     this.#deps = deps
@@ -68,18 +63,23 @@ export class OpenSessions {
   }
 
   /** Whether a copy has so much to do that each of its sessions should look for itself. */
-  isBusy(peerId: string): boolean {
-    return this.#deps.balance?.isBusy(peerId) === true
+  isBusy(session: OpenSession, peerId: string): boolean {
+    return this.#deps.balance?.isBusy(peerId) === true && !this.#isShortAway(session, peerId)
+  }
+
+  /**
+   * Whether a short read has left the local copy. This host is then short of CPU, so that every
+   * peer seems to have a queue. A review for each read would cost as much as forwarding the read.
+   */
+  #isShortAway({ database, costMs = Infinity }: OpenSession, peerId: string): boolean {
+    const { databases, self } = this.#deps
+    return costMs < SHORT_READ_MS && peerId !== self.peerId && databases.get(database).local !== null
   }
 
   /** Whether a session should leave its copy's queue before its next read. */
   leavesQueue(session: OpenSession, peerId: string): boolean {
-    if (!this.isBusy(peerId) || this.#awaitsTurn(session, peerId)) return false
-    const [nowMs, isShort] = [this.#deps.clock.nowMs(), (session.costMs ?? Infinity) < SHORT_READ_MS]
-    if (isShort && nowMs < this.#stayedMs + QUEUE_REVIEW_MS) return false
-    const leaves = this.review(session, { peerId, leavesFor: 'queue' }).outcome === 'move'
-    if (isShort && !leaves) this.#stayedMs = nowMs
-    return leaves
+    if (!this.isBusy(session, peerId) || this.#awaitsTurn(session, peerId)) return false
+    return this.review(session, { peerId, leavesFor: 'queue' }).outcome === 'move'
   }
 
   /** Decides whether a session should take a new connection for its next read. */
@@ -92,11 +92,13 @@ export class OpenSessions {
     return review
   }
 
-  /** Reads leave the queue of the local copy at once, because they take the CPU from this node. */
-  #awaitsTurn({ database, costMs = Infinity }: OpenSession, peerId: string): boolean {
+  /** Beside a local copy, reads leave its queue at once, and long reads also that of a peer. */
+  #awaitsTurn(session: OpenSession, peerId: string): boolean {
+    const { database, costMs = Infinity } = session
     const owner = this.#deps.databases.get(database)
-    const isLocal = owner.local !== null && owner.copyAt(peerId) === owner.local
-    if (isLocal || costMs >= (owner.local === null ? QUEUE_MOVE_MS : SHORT_READ_MS)) return false
+    const takesTurns =
+      owner.local === null ? costMs < QUEUE_MOVE_MS : this.#isShortAway(session, peerId)
+    if (!takesTurns) return false
     return this.#deps.clock.nowMs() - (this.#movedMs.get(owner) ?? -Infinity) < QUEUE_MOVE_MS
   }
 

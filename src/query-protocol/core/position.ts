@@ -46,6 +46,7 @@ export function parseLsn(text: string): bigint | null {
  * another system replaces the known one, because the two cannot be compared.
  */
 export function laterPosition(known: string, learned: string): string {
+  if (learned === '' || learned === known) return known
   const before = readPosition(known)
   const after = readPosition(learned)
   if (after === null) return known
