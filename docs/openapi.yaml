@@ -1495,6 +1495,23 @@ components:
           }
         http: { type: [string, 'null'] }
         avoidedCopies: { $ref: '#/components/schemas/AvoidedCopies' }
+        cheapReads:
+          description: Reads that stay at a busy local copy, because forwarding would cost more.
+          type: object
+          required: [databases, overload]
+          properties:
+            databases:
+              description: The databases with such reads in the last seconds.
+              type: array
+              items: { type: string }
+            overload:
+              description: Null unless such reads have overloaded the host in the last five minutes.
+              type: [object, 'null']
+              required: [databases, readsPerSecond, endedAgoMs]
+              properties:
+                databases: { type: array, items: { type: string } }
+                readsPerSecond: { type: number, description: The highest rate. }
+                endedAgoMs: { type: [number, 'null'], description: Null while the overload lasts. }
         listedServers:
           description: The servers of URLs with `servers=all`.
           type: array

@@ -13,6 +13,7 @@ import type {
 } from '../databases/views.ts'
 import type { LocalDoubtView } from '../queries/two-phase/views.ts'
 import type { PauseView } from '../databases/pauses/views.ts'
+import type { CheapReadsView } from '../queries/routing/views.ts'
 
 export interface MonitoredStatus {
   readonly state: MemberState
@@ -22,6 +23,8 @@ export interface MonitoredStatus {
   readonly listedServers?: readonly ListedServerView[]
   /** The copies that this node's reads have left for more than a moment; absent without any. */
   readonly avoidedCopies?: readonly AvoidedCopy[]
+  /** Absent unless reads have lately stayed at a busy local copy as too cheap to forward. */
+  readonly cheapReads?: CheapReadsView
   /** Absent without recent reads of a database that has replicas. */
   readonly replicaReads?: ReplicaReadsView
   /** Servers that call themselves primary and get no writes. Older nodes omit it. */

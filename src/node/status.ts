@@ -87,6 +87,7 @@ export function nodeStatus(
   const probations = memberViews.probations()
   const replicaReads = routing.readShares.overview()
   const avoidedCopies = routing.avoided.list()
+  const cheapReads = routing.cheapReads.view()
   const stay = replicaReads?.stay ? stayBeside(replicaReads.stay, avoidedCopies) : null
   return {
     ...memberViews.self(),
@@ -110,6 +111,7 @@ export function nodeStatus(
     databases: databaseViews.localCopies(),
     listedServers: databaseViews.listedServers(),
     ...(avoidedCopies.length > 0 && { avoidedCopies }),
+    ...(cheapReads && { cheapReads }),
     ...(replicaReads && { replicaReads: { ...replicaReads, stay } }),
     refusedPrimaries: databaseViews.refusedPrimaries(),
     load: { ...memberViews.localLoad(), ...(load.monitor.isRecovering && { isRecovering: true }) },

@@ -15,6 +15,8 @@ import { AdmissionDriver } from '../admission/admission-driver.ts'
 import { Admission } from '../admission/core/admission.ts'
 import type { QueriesOptions } from '../options.ts'
 import { AvoidedCopies } from './avoided-copies.ts'
+import { CheapReads } from './cheap-reads.ts'
+import { canRelieve } from './core/pressure.ts'
 import { PeerDirectory } from './directory.ts'
 import { PeerExperience } from './experience.ts'
 import { overloadConsequence } from './overload-consequence.ts'
@@ -38,6 +40,7 @@ export interface RoutingPlane extends Stoppable {
   readonly readTimes: ReadTimes
   readonly avoided: AvoidedCopies
   readonly readShares: ReadShares
+  readonly cheapReads: CheapReads
   readonly admission: AdmissionDriver
   readonly experience: PeerExperience
   readonly connections: QueryConnections
@@ -52,7 +55,8 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
     const admission = new AdmissionDriver(new Admission(options.routing.gate), clock)
     load.reportFrom({
       serviceTimesMs: () => admission.services.expected(clock.nowMs(), admission.queueRatio),
-      overloadConsequence: (database) => overloadConsequence(memberViews.list(), database),
+      overloadConsequence: (database) =>
+        overloadConsequence(memberViews.list(), cheapReads.view(), database),
     })
     const { mesh } = membership
     const roundTripMs = (peerId: string): number | null => latency.health.latencyTo(peerId)
@@ -97,26 +101,37 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
     const { nameOf, self } = membership
     const avoided = new AvoidedCopies({ ...deps, selfPeerId: self.peerId, nameOf, readTimes })
     load.listeners.add({ handleReading: () => avoided.review() })
+    const readShares = new ReadShares({
+      clock,
+      nameOf: membership.nameOf,
+      whyBehind: (name) => {
+        const database = deps.databases.get(name)
+        if (database.primary === null && database.isPostgres && database.hasWriter())
+          return 'no-positions'
+        return database.reads.progress.lacksUnsent ? 'async-commit' : null
+      },
+      isReplica: (name, peerId) => {
+        const database = deps.databases.get(name)
+        if (!database.hasOtherCopies || database.primary === null) return null
+        const { engineKind, isPrimary } = database.kindAt(peerId)
+        return engineKind === 'duckdb' && !database.hasWritableSource ? null : !isPrimary
+      },
+    })
+    const cheapReads = new CheapReads({
+      totals: () => readShares.totals(),
+      monitor: load.monitor,
+      readMsOf: (database) => readTimes.recordOf(databases.get(database)).statements.shortMs,
+      hasRoomElsewhere: (database) => directory.peerViews(database).some(canRelieve),
+      clock,
+      log,
+    })
+    load.listeners.add({ handleReading: (reading) => cheapReads.review(reading) })
     return {
       directory,
       avoided,
       readTimes,
-      readShares: new ReadShares({
-        clock,
-        nameOf: membership.nameOf,
-        whyBehind: (name) => {
-          const database = deps.databases.get(name)
-          if (database.primary === null && database.isPostgres && database.hasWriter())
-            return 'no-positions'
-          return database.reads.progress.lacksUnsent ? 'async-commit' : null
-        },
-        isReplica: (name, peerId) => {
-          const database = deps.databases.get(name)
-          if (!database.hasOtherCopies || database.primary === null) return null
-          const { engineKind, isPrimary } = database.kindAt(peerId)
-          return engineKind === 'duckdb' && !database.hasWritableSource ? null : !isPrimary
-        },
-      }),
+      readShares,
+      cheapReads,
       admission,
       experience,
       connections,

@@ -7,9 +7,10 @@ import type { MemberView } from '../../mesh/membership/views.ts'
 import { busiestOf, listOf, MOMENT_MS } from './avoided-copies.ts'
 import type { LocalView } from './core/types.ts'
 import type { ReadTotals } from './read-shares.ts'
+import type { CheapReadsView } from './views.ts'
 
 /** A queue or a peak of the CPU comes and goes, so it counts as over only after this time. */
-const SETTLED_MS = 10_000
+export const SETTLED_MS = 10_000
 
 /**
  * `members` includes the local node. With `database` only that database is overloaded. Returns null
@@ -17,6 +18,7 @@ const SETTLED_MS = 10_000
  */
 export function overloadConsequence(
   members: readonly MemberView[],
+  cheapReads: CheapReadsView | null = null,
   database: string | null = null,
 ): string | null {
   const served = new Set(
@@ -35,9 +37,10 @@ export function overloadConsequence(
       status === 'healthy' &&
       record.databases.some(({ name }) => served.has(name)),
   )
-  return isRelieved
-    ? 'a share of its reads goes to peers'
-    : 'its queries stay, since no peer can take them'
+  if (!isRelieved) return 'its queries stay, since no peer can take them'
+  return cheapReads?.databases.some((name) => served.has(name)) === true
+    ? 'its short reads stay, since forwarding them would cost more, and only longer reads go to peers'
+    : 'a share of its reads goes to peers'
 }
 
 export interface OverloadLogDeps {
@@ -45,7 +48,10 @@ export interface OverloadLogDeps {
   readonly monitor: Pick<LoadMonitor, 'loadFor'>
   readonly localView: (
     database: string,
-  ) => Pick<LocalView, 'name' | 'ready' | 'overloadReason' | 'strain' | 'trouble'>
+  ) => Pick<
+    LocalView,
+    'name' | 'ready' | 'overloadReason' | 'strain' | 'trouble' | 'expectedOverload'
+  >
   /** See `ReadBalance.fullCores`. */
   readonly fullCores: (database: string) => number | null
   readonly clock: Pick<Clock, 'nowMs'>
@@ -59,12 +65,15 @@ interface Spell {
   seenAtMs: number
   /** Whether the load monitor had declared an overload when the spell was last seen. */
   isDeclared: boolean
-  isLogged: boolean
+  /** The last cause that the log has named. An overload may follow its forecast. */
+  logged: 'forecast' | 'load' | null
+  wasForeseen: boolean
 }
 
 /**
- * Logs that reads leave the local copy because of its load, where they go, and that they are back.
- * It watches the reads themselves, so the order in which load and peers have come does not matter.
+ * Logs that reads leave the local copy because of its load or its forecast, where they go, and that
+ * they are back. It watches the reads themselves, so the order in which load and peers have come
+ * does not matter.
  */
 export class OverloadLog {
   readonly #deps: OverloadLogDeps
@@ -92,7 +101,8 @@ export class OverloadLog {
     if (known === undefined && !haveMoved) return
     const [local, nowMs] = [localView(database), clock.nowMs()]
     const reason = this.#pressureOn(database, local)
-    if (reason === null || (!haveMoved && known?.isLogged !== true)) {
+    const expected = local.expectedOverload ?? null
+    if ((reason === null && expected === null) || (!haveMoved && !known?.logged)) {
       if (known !== undefined) this.#settle(database, known, local)
       return
     }
@@ -104,20 +114,26 @@ export class OverloadLog {
       before,
       seenAtMs: nowMs,
       isDeclared: false,
-      isLogged: false,
+      logged: null,
+      wasForeseen: false,
     }
     this.#spells.set(database, spell)
     spell.seenAtMs = nowMs
+    spell.wasForeseen ||= reason === null
     spell.isDeclared = monitor.loadFor(database).overloaded
     // A declared overload has lasted for more than a moment already.
-    if (spell.isLogged || (!spell.isDeclared && nowMs - spell.sinceMs < MOMENT_MS)) return
+    if (!spell.isDeclared && (spell.logged !== null || nowMs - spell.sinceMs < MOMENT_MS)) return
+    if (spell.logged === 'load') return
     const goTo = busiestOf(totals.servers, spell.before, (name) => name !== local.name)
     if (goTo.length === 0) return
-    spell.isLogged = true
+    spell.logged = reason === null ? 'forecast' : 'load'
+    const outcome = `a share of its reads goes to ${listOf(goTo)}`
     // Sharing a queue with other copies is ordinary work.
     log[spell.isDeclared ? 'warn' : 'info'](
       { database, reason, goTo },
-      `The copy of ${database} at ${local.name} is overloaded (${reason}), so a share of its reads goes to ${listOf(goTo)}.`,
+      reason === null
+        ? `The forecast expects an overload of the copy of ${database} at ${local.name} (CPU ${expected?.cpuPercent}%), and ${outcome}.`
+        : `The copy of ${database} at ${local.name} is overloaded (${reason}), so ${outcome}.`,
     )
   }
 
@@ -130,13 +146,13 @@ export class OverloadLog {
   #settle(database: string, spell: Spell, local: Local): void {
     const nowMs = this.#deps.clock.nowMs()
     // The load monitor has waited before it ended an overload.
-    const waitMs = !spell.isLogged ? MOMENT_MS : spell.isDeclared ? 0 : SETTLED_MS
+    const waitMs = spell.logged === null ? MOMENT_MS : spell.isDeclared ? 0 : SETTLED_MS
     if (nowMs - spell.seenAtMs < waitMs) return
     this.#spells.delete(database)
-    if (!spell.isLogged || !isFit(local)) return
+    if (spell.logged === null || !isFit(local)) return
     this.#deps.log.info(
       { database },
-      `Reads of ${database} are back at ${local.name}, after an overload of ${formatDuration(nowMs - waitMs - spell.sinceMs)}.`,
+      `Reads of ${database} are back at ${local.name}, after ${spell.wasForeseen ? '' : 'an overload of '}${formatDuration(nowMs - waitMs - spell.sinceMs)}.`,
     )
   }
 }
@@ -149,6 +165,9 @@ function isFit({ ready, trouble }: Local): boolean {
 
 /** Counts the reads that had no reason to stay at the local copy or at the primary. */
 function movedOf({ servers, stays }: ReadTotals): number {
-  const sum = (counts: Iterable<number>): number => [...counts].reduce((all, one) => all + one, 0)
-  return sum(servers.values()) - sum(stays.values())
+  return sumOf(servers.values()) - sumOf(stays.values())
+}
+
+export function sumOf(counts: Iterable<number>): number {
+  return [...counts].reduce((all, one) => all + one, 0)
 }

@@ -111,3 +111,21 @@ export interface RoutingEventView {
   readonly database: string | null
   readonly table: string | null
 }
+
+/** Reads that stay at a busy local copy, because forwarding them would cost its host more. */
+export interface CheapReadsView {
+  /** The databases with such reads in the last seconds. */
+  readonly databases: readonly string[]
+  /** Null unless such reads have overloaded the host in the last five minutes. */
+  readonly overload: CheapOverloadView | null
+}
+
+/** An overload of the host by reads that are too cheap to forward, while another copy had room. */
+export interface CheapOverloadView {
+  /** The database with most of these reads comes first. */
+  readonly databases: readonly string[]
+  /** The highest rate of these reads during the overload. */
+  readonly readsPerSecond: number
+  /** Null while the overload lasts. */
+  readonly endedAgoMs: number | null
+}

@@ -4,6 +4,7 @@
  * forwards what it cannot run, and without it the other nodes would have even more work.
  */
 import { lostQuorumText } from '../../mesh/membership/partitions/count-text.ts'
+import { cheapOverloadText, SERVERS_ALL_ADVICE } from '../../queries/routing/cheap-reads-text.ts'
 import { overloadConsequence } from '../../queries/routing/overload-consequence.ts'
 import type { MonitoredStatus } from '../../monitoring/status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
@@ -36,6 +37,7 @@ export interface HealthFacts {
     | 'databases'
     | 'listedServers'
     | 'avoidedCopies'
+    | 'cheapReads'
     | 'load'
     | 'localHealth'
     | 'partition'
@@ -151,7 +153,7 @@ function partitionReasons({ status: { partition } }: StateFacts): HealthReason[]
 }
 
 function resourceReasons({
-  status: { load, localHealth },
+  status: { load, localHealth, cheapReads },
   alerts,
   recordingProblem,
   members,
@@ -159,9 +161,11 @@ function resourceReasons({
   const reasons: HealthReason[] = []
   if (load.overloaded) {
     const usage = `overloaded: CPU ${Math.round(load.cpuPercent)} %, memory ${Math.round(load.memoryPercent)} %${recoveryNote(load)}`
-    const consequence = overloadConsequence(members())
+    const consequence = overloadConsequence(members(), cheapReads)
     reasons.push(warn('load', consequence === null ? usage : `${usage}; ${consequence}`))
   }
+  if (cheapReads?.overload?.endedAgoMs === null)
+    reasons.push(warn('load', `${cheapOverloadText(cheapReads.overload)}. ${SERVERS_ALL_ADVICE}`))
   if (localHealth.score > 0 && localHealth.score * 2 >= localHealth.max)
     reasons.push(
       warn(

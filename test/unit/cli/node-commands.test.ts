@@ -605,6 +605,20 @@ describe('status', () => {
     ])
   })
 
+  it('names the remedy while short reads overload the host', async () => {
+    const databases = ['users', 'orders']
+    const cheapReads = {
+      databases,
+      overload: { databases, readsPerSecond: 4_000, endedAgoMs: null },
+    }
+    const { stdout } = await new FakeProcess({ control: () => ({ ...status, cheapReads }) }).run(
+      'status',
+    )
+    expect(stdout).toMatch(
+      /overloaded\n +short reads of users and 1 more \(up to 4,000 a second\) .*servers=all\.\n/,
+    )
+  })
+
   it('prints the main fields, or JSON with all counters', async () => {
     expect((await new FakeProcess({ control: () => status }).run('status')).stdout).toBe(
       [

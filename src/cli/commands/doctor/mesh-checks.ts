@@ -21,6 +21,7 @@ import { isUp } from '../../output/state-text.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
 import type { PathCheckView } from '../../../mesh/membership/reachability/path-checks.ts'
 import { pathCheckFindings } from './path-checks.ts'
+import { avoidedFindings, cheapReadsFinding, isOfAvoided } from './read-checks.ts'
 import { recoveryNote } from '../../../mesh/load/core/overload-text.ts'
 import {
   ignoredRoleText,
@@ -118,6 +119,7 @@ function nodeFindings(
         ),
       ),
     overloadFinding(status, members),
+    cheapReadsFinding(status),
     status.nameConflict
       ? warn(
           'mesh',
@@ -125,7 +127,10 @@ function nodeFindings(
           'Give each node its own --name.',
         )
       : null,
-    ...status.databases.map(copyFinding),
+    ...avoidedFindings(status),
+    ...status.databases
+      .filter(({ problem }) => !isOfAvoided(status, problem?.reason))
+      .map(copyFinding),
     ...serverFindings(status),
     ...alertFindings(status),
     ...settingFindings(status),
@@ -223,11 +228,13 @@ function copyFinding({
     : fail('databases', problem.reason, problem.nextStep)
 }
 
-/** Leaves out servers that are down and second primaries, which have findings of their own. */
-function serverFindings({ listedServers = [], refusedPrimaries = [] }: NodeStatusView): Finding[] {
+/** Leaves out servers that are down or avoided, and second primaries: they have other findings. */
+function serverFindings(status: NodeStatusView): Finding[] {
+  const { listedServers = [], refusedPrimaries = [] } = status
   return listedServers.flatMap(({ database, name, role, ready, lagMs, statusReason, nextStep }) => {
     if (!ready || refusedPrimaries.some((one) => one.database === database && one.node === name))
       return []
+    if (isOfAvoided(status, statusReason)) return []
     const text = `the ${role} of ${database} at ${name}`
     const { above, remedy } = ALERT_RULES.serverLag
     if (nextStep !== null) return warn('databases', `${text}: ${statusReason}`, nextStep)
@@ -250,7 +257,10 @@ function followerFinding(name: string, follower: ReplicationView): Finding {
     : warn('databases', `${text}, ${formatDuration(lagMs)} behind`, ALERT_RULES.followerLag.remedy)
 }
 
-function overloadFinding({ load }: NodeStatusView, members: readonly MemberView[]): Finding | null {
+function overloadFinding(
+  { load, cheapReads }: NodeStatusView,
+  members: readonly MemberView[],
+): Finding | null {
   if (!load.overloaded) return null
   const figures = `CPU ${Math.round(load.cpuPercent)}%, memory ${Math.round(load.memoryPercent)}%${recoveryNote(load)}`
   if (load.drill)
@@ -259,7 +269,7 @@ function overloadFinding({ load }: NodeStatusView, members: readonly MemberView[
       `this node is overloaded during a drill (${figures})`,
       'End it: rdb drill --end',
     )
-  const consequence = overloadConsequence(members)
+  const consequence = overloadConsequence(members, cheapReads)
   return warn(
     'mesh',
     `this node is overloaded (${figures})`,

@@ -1,5 +1,8 @@
 /** Checks the way that the reads of a running node's clients take. */
 import type { NodesView } from '../../../databases/views.ts'
+import { problemOfAvoided } from '../../../databases/copy-problems.ts'
+import type { NodeStatusView } from '../../../node/status-view.ts'
+import { cheapOverloadText, serversAllRemedy } from '../../../queries/routing/cheap-reads-text.ts'
 import { formatPercent } from '../../output/format.ts'
 import { type Finding, warn } from './finding.ts'
 
@@ -16,7 +19,28 @@ export function tunnelFindings(
     return warn(
       'databases',
       `${formatPercent((100 * short) / total)} of the reads of ${database} are short and pass through another node, which about doubles their cost at the server's host`,
-      `Connect the application to a node on its own host that lists the servers: rdb start --seed … --db '${database}=postgres://USER@HOST1,HOST2/${database}?servers=all'`,
+      serversAllRemedy([database]),
     )
   })
+}
+
+/** Reports an overload by reads that are too cheap to forward, also for a while after its end. */
+export function cheapReadsFinding({ cheapReads }: NodeStatusView): Finding | null {
+  const overload = cheapReads?.overload ?? null
+  return overload && warn('mesh', cheapOverloadText(overload), serversAllRemedy(overload.databases))
+}
+
+/** Names the copies that reads avoid: local ones, those of peers, and listed servers. */
+export function avoidedFindings({ avoidedCopies = [] }: NodeStatusView): Finding[] {
+  return avoidedCopies.map(({ database, name, reason, nextStep }) =>
+    warn('databases', `the copy of ${database} at ${name} ${reason}`, nextStep),
+  )
+}
+
+/** Whether `avoidedFindings` reports this problem of a copy already. */
+export function isOfAvoided(
+  { avoidedCopies = [] }: NodeStatusView,
+  reason?: string | null,
+): boolean {
+  return avoidedCopies.some((copy) => problemOfAvoided(copy).reason === reason)
 }

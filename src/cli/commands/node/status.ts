@@ -21,6 +21,7 @@ import { drillMark, roleWord } from '../../output/state-text.ts'
 import { drawFields } from '../../output/table.ts'
 import { recoveryNote } from '../../../mesh/load/core/overload-text.ts'
 import { problemOfAvoided } from '../../../databases/copy-problems.ts'
+import { cheapOverloadText, SERVERS_ALL_ADVICE } from '../../../queries/routing/cheap-reads-text.ts'
 import { archiveText } from '../../../databases/archive/archive-text.ts'
 
 type Field = readonly [title: string, text: string]
@@ -60,6 +61,9 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
   const overload = load.overloaded
     ? `, ${output.style('yellow', 'overloaded')}${recoveryNote(load)}`
     : ''
+  const cheap = status.cheapReads?.overload
+  const cause =
+    cheap?.endedAgoMs === null ? `\n${cheapOverloadText(cheap)}. ${SERVERS_ALL_ADVICE}.` : ''
   return [
     ['Name', `${name}, ${state}${conflict}`],
     ['Members', members.join(', ')],
@@ -80,7 +84,7 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     ]),
     [
       'Load',
-      `CPU ${formatPercent(load.cpuPercent)}, memory ${formatPercent(load.memoryPercent)}, ${load.inFlight} in flight${drillMark(load.drill)}${overload}`,
+      `CPU ${formatPercent(load.cpuPercent)}, memory ${formatPercent(load.memoryPercent)}, ${load.inFlight} in flight${drillMark(load.drill)}${overload}${cause}`,
     ],
     ...(restart?.outcome === 'running' ? [['Restart', restartProgress(restart)] as const] : []),
     ['Quorum', quorumText(status, output)],

@@ -34,10 +34,23 @@ describe('the consequence of an overload', () => {
   it('covers a single database', () => {
     const members = [self, memberView('far', serving('users'))]
     expect([
-      overloadConsequence(members, 'users'),
-      overloadConsequence(members, 'numbers'),
-      overloadConsequence(members, 'shop'),
+      overloadConsequence(members, null, 'users'),
+      overloadConsequence(members, null, 'numbers'),
+      overloadConsequence(members, null, 'shop'),
     ]).toEqual(['a share of its reads goes to peers', stays, null])
+  })
+
+  it('says that short reads stay, for the databases where they do', () => {
+    const [members, cheap] = [[self, memberView('far')], { databases: ['users'], overload: null }]
+    expect([
+      overloadConsequence(members, cheap),
+      overloadConsequence(members, cheap, 'numbers'),
+      overloadConsequence([self], cheap),
+    ]).toEqual([
+      expect.stringMatching(/^its short reads stay/),
+      'a share of its reads goes to peers',
+      stays,
+    ])
   })
 
   it('is empty for a node without databases', () => {
@@ -74,7 +87,7 @@ describe('the log of reads that leave for load', () => {
     const [clock, log] = [new VirtualClock(), createRecordingLog()]
     const monitor = new LoadMonitor({ peerId: 'a' })
     const shares = new ReadShares({ clock, nameOf: (peerId) => peerId })
-    const host = { hasQueue: false, ready: true }
+    const host = { hasQueue: false, ready: true, expectsOverload: false }
     const overloads = new OverloadLog({
       totals: () => shares.totals(),
       monitor,
@@ -83,6 +96,9 @@ describe('the log of reads that leave for load', () => {
         ready: host.ready,
         overloadReason: monitor.overloadReason,
         strain: null,
+        expectedOverload: host.expectsOverload
+          ? { cpuPercent: 90, lowPercent: 85, highPercent: 95 }
+          : null,
       }),
       fullCores: () => (host.hasQueue ? 2 : null),
       clock,
@@ -134,6 +150,25 @@ describe('the log of reads that leave for load', () => {
     expect(log.lines).toEqual([
       'info The copy of shop at a is overloaded (reads wait for a core), so a share of its reads goes to b.',
       expect.stringContaining('are back at a'),
+    ])
+  })
+
+  it('names a forecast once reads leave, and also the overload that follows it', () => {
+    const { clock, log, monitor, host, pass, overload } = setUp()
+    host.expectsOverload = true
+    pass(20, 'a')
+    expect(log.lines).toEqual([])
+    pass(20, 'a', 'b')
+    overload()
+    pass(10, 'b')
+    monitor.endDrill(clock.nowMs())
+    pass(10, 'a', 'b')
+    host.expectsOverload = false
+    pass(20, 'a')
+    expect(log.lines).toEqual([
+      'info The forecast expects an overload of the copy of shop at a (CPU 90%), and a share of its reads goes to b.',
+      expect.stringMatching(/^warn The copy of shop at a is overloaded/),
+      'info Reads of shop are back at a, after 39s.',
     ])
   })
 

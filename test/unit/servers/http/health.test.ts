@@ -195,6 +195,24 @@ describe('overall health', () => {
     ])
   })
 
+  it('names the remedy while short reads overload the host', () => {
+    const load = { ...healthyStatus.load, overloaded: true }
+    const members = () => [memberView('near', { local: true }), memberView('far')]
+    const reasons = (endedAgoMs: number | null): string[] => {
+      const databases = ['users']
+      const cheapReads = { databases, overload: { databases, readsPerSecond: 4_000, endedAgoMs } }
+      return overallHealth(facts({ members }, { load, cheapReads })).reasons.map(
+        ({ reason }) => reason,
+      )
+    }
+    const stay: unknown = expect.stringContaining('; its short reads stay')
+    expect(reasons(null)).toEqual([
+      stay,
+      expect.stringMatching(/^short reads of users .*servers=all$/),
+    ])
+    expect(reasons(20_000)).toEqual([stay])
+  })
+
   it('lists failures first, and names neither peers nor paths', () => {
     const verdict = overallHealth(
       facts({

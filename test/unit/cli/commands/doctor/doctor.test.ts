@@ -22,6 +22,9 @@ import {
   seedFindings,
   seedTarget,
 } from '../../../../../src/cli/commands/doctor/network-checks.ts'
+import { problemOfAvoided } from '../../../../../src/databases/copy-problems.ts'
+import type { ListedServerView } from '../../../../../src/databases/views.ts'
+import { avoidedCopy } from '../../../../support/avoided-copy.ts'
 import { fixtureFolder } from '../../../../support/fixture-folder.ts'
 import type { NodeStatusView } from '../../../../../src/node/status-view.ts'
 import type { MemberView, ReachabilityView } from '../../../../../src/mesh/membership/views.ts'
@@ -527,7 +530,50 @@ describe('doctor: overloaded node', () => {
         ],
       }),
     ).toEqual(['Check its load with rdb top; a share of its reads goes to peers.'])
+    const cheapReads = { databases: ['users'], overload: null }
+    const members = [
+      { ...self, local: true },
+      { ...copy, status: 'healthy' as const, denied: false },
+    ]
+    expect(remedies({ members, status: { ...overloaded, cheapReads } })).toEqual([
+      expect.stringContaining('its short reads stay'),
+    ])
   })
+
+  it('names the remedy for an overload by short reads, also after its end', () => {
+    const overload = { databases: ['users'], readsPerSecond: 4_000, endedAgoMs: 40_000 }
+    const found = judged({ status: { ...status, cheapReads: { databases: [], overload } } })
+    expect(found.map(({ text, remedy }) => `${text} ${remedy}`)).toEqual([
+      expect.stringMatching(/^short reads of users .* until 40s ago.*users\?servers=all'$/),
+    ])
+  })
+})
+
+it('doctor names each avoided copy once: its own, that of a peer, and a listed server', () => {
+  const own = avoidedCopy({ name: 'a', reason: 'answers slowly, so reads go to c' })
+  const server = avoidedCopy({ name: 'db2:5432', reason: 'gives no connection, so reads go to c' })
+  const { reason: statusReason, nextStep } = problemOfAvoided(server)
+  const listed = { database: 'shop', name: server.name, ready: true, statusReason, nextStep }
+  const sick: NodeStatusView = {
+    ...status,
+    databases: [
+      {
+        name: 'shop',
+        role: 'replica',
+        engine: 'postgres',
+        ready: true,
+        lagMs: null,
+        problem: problemOfAvoided(own),
+      },
+    ],
+    listedServers: [listed as ListedServerView],
+    avoidedCopies: [own, avoidedCopy(), server],
+  }
+  expect(judged({ status: sick }).map(({ text }) => text)).toEqual([
+    'the copy of shop at a answers slowly, so reads go to c',
+    'the copy of shop at b is damaged (error 58P01), so reads go to c',
+    'the copy of shop at db2:5432 gives no connection, so reads go to c',
+  ])
 })
 
 describe('rdb doctor', () => {
