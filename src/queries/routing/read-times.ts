@@ -21,6 +21,8 @@ const OUTLINE_CHARACTERS_MAX = 1_000
 const VALUES = /'[^']*'|\b\d[\d., ]*/g
 /** From this CPU use on, reads may be long because they wait for a core. */
 const BUSY_CPU_PERCENT = 50
+/** From this CPU use on, the node itself waits for a core. */
+const STARVED_CPU_PERCENT = 80
 
 export interface ReadTimesDeps {
   readonly selfPeerId: string
@@ -132,6 +134,7 @@ export class ReadTimes {
       distanceMs,
       running,
       isHostIdle: isLocal && running > 1 && this.#isHostIdle,
+      isStarved: (monitor.strain.peakPercent ?? 0) >= STARVED_CPU_PERCENT,
       costMs: isLocal ? durationMs * coresEach : undefined,
     })
   }

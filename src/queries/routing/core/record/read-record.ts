@@ -42,6 +42,8 @@ export interface AnsweredRead {
   readonly running: number
   /** The copy's host has idle cores, so that those statements do not explain a long time. */
   readonly isHostIdle?: boolean
+  /** This node's host has no CPU to spare, which adds to the time of a read at any copy. */
+  readonly isStarved?: boolean
   /** The CPU time that the read may have cost this host. Present at the local copy. */
   readonly costMs?: number | undefined
 }
@@ -190,7 +192,7 @@ export class ReadRecord {
     if (sign !== null) this.#handleSign(nowMs, read, sign, { hereMs: ms, usualMs, aloneMs })
     if (isCold && workMs > usualMs) return
     const countedMs = Math.min(aloneMs, SURPRISE_MAX * pace.alone * usualMs)
-    const run = { aloneMs, countedMs, isLate, costMs }
+    const run = { aloneMs, countedMs, isLate, costMs, isStarved: read.isStarved === true }
     const newUsualMs = this.statements.handleRun(nowMs, age, outline, run)
     // A new statement has nothing to be compared with.
     if (!isCold && usualMs !== Infinity)

@@ -17,10 +17,15 @@ const LONGEST_FADE = 2 ** (-1 / 256)
 /** The share of late runs is the mean of about this many. */
 const LATE_RUNS = 128
 /**
- * Other programs and stalls only add time, so a statement's cost is that of its quickest third of
- * runs. Each run moves the cost by a step: up by one factor, or down by two.
+ * Other programs and stalls only add time, so a statement's cost is the time within which a third
+ * of its runs end, or a tenth on a starved host. Each run moves the cost a step towards itself.
  */
-const COST_STEP = 1.05
+const COST = { step: 1.15, quantile: 1 / 3, quantileIfStarved: 1 / 10 } as const
+/**
+ * A starved host adds up to this much to each time that the node measures. If that counted, short
+ * reads would pass for long ones, whose more careful routing would starve the node further.
+ */
+const STARVED_MS_MAX = 100
 const COST_RUNS = { min: 4, max: 32, halfLifeMs: 120_000 } as const
 /** A statement that usually takes longer is not tried at an overloaded copy to learn its cost. */
 const WORTH_TRYING_MS = 20
@@ -50,11 +55,12 @@ export class Statement {
     return this.runs > COLD_ANSWERS
   }
 
-  handleLocalRun(nowMs: number, costMs: number): void {
+  handleLocalRun(nowMs: number, costMs: number, isStarved: boolean): void {
     const age = nowMs / COST_RUNS.halfLifeMs
+    const quantile = isStarved ? COST.quantileIfStarved : COST.quantile
     if (this.localRuns.samplesAt(age) < COST_RUNS.min) this.costMs = Math.min(this.costMs, costMs)
-    else if (costMs > this.costMs) this.costMs *= COST_STEP
-    else this.costMs = Math.max(costMs, this.costMs / COST_STEP ** 2)
+    else if (costMs > this.costMs) this.costMs *= COST.step ** quantile
+    else this.costMs = Math.max(costMs, this.costMs / COST.step ** (1 - quantile))
     this.localRuns.add(age, 1, COST_RUNS.max)
   }
 }
@@ -64,6 +70,8 @@ export interface Run {
   /** `aloneMs`, limited so that a stall distorts no mean. */
   readonly countedMs: number
   readonly isLate: boolean
+  /** Whether this host has had no CPU to spare. */
+  readonly isStarved: boolean
   /** The CPU time that the run may have cost this host; absent if it ran elsewhere. */
   readonly costMs: number | undefined
 }
@@ -77,6 +85,7 @@ export class StatementTimes {
   #anyCostMs = 0
   #report = { ms: 0, atMs: -Infinity }
 
+  dbg(): string { return [...this.#statements.values()].filter((s) => s.runs > 5).map((s) => `usual ${s.usual.mean.toFixed(2)} cost ${s.costMs.toFixed(2)}`).join() }
   get isEmpty(): boolean {
     return this.#reads === 0
   }
@@ -138,14 +147,16 @@ export class StatementTimes {
     const { usual } = statement
     // A cold run counts only until there is a later one.
     const isCold = statement.runs++ <= COLD_ANSWERS
-    usual.add(age / USUAL_HALF_LIVES, run.countedMs, isCold ? 1 : Infinity)
+    const laterMs = run.countedMs - usual.mean
+    if (isCold || !run.isStarved || laterMs < 0 || laterMs > STARVED_MS_MAX)
+      usual.add(age / USUAL_HALF_LIVES, run.countedMs, isCold ? 1 : Infinity)
     statement.longestMs = Math.max(run.aloneMs, isCold ? 0 : LONGEST_FADE * statement.longestMs)
     statement.lateRatio += (Number(run.isLate) - statement.lateRatio) / LATE_RUNS
     this.#anyRead.add(age, usual.mean, this.#reads++ <= COLD_ANSWERS ? 1 : Infinity)
     if (usual.mean < SHORT_READ_MS) this.#shortRead.add(age, usual.mean)
     if (usual.mean >= REPORT.fromMs && statement.runs > 1)
       this.#report = { ms: usual.mean, atMs: nowMs }
-    if (run.costMs !== undefined) statement.handleLocalRun(nowMs, run.costMs)
+    if (run.costMs !== undefined) statement.handleLocalRun(nowMs, run.costMs, run.isStarved)
     const costMs = Math.min(REPORT.fromMs, usual.mean, statement.costMs)
     this.#anyCostMs += (costMs - this.#anyCostMs) / COST_RUNS.max
     return usual.mean
