@@ -192,7 +192,8 @@ export class ReadRecord {
     if (sign !== null) this.#handleSign(nowMs, read, sign, { hereMs: ms, usualMs, aloneMs })
     if (isCold && workMs > usualMs) return
     const countedMs = Math.min(aloneMs, SURPRISE_MAX * pace.alone * usualMs)
-    const run = { aloneMs, countedMs, isLate, costMs, isStarved: read.isStarved === true }
+    const { isStarved = false } = read
+    const run = { aloneMs, countedMs, isLate, costMs, isStarved, isAlone: running === 1 }
     const newUsualMs = this.statements.handleRun(nowMs, age, outline, run)
     // A new statement has nothing to be compared with.
     if (!isCold && usualMs !== Infinity)

@@ -17,10 +17,13 @@ const LONGEST_FADE = 2 ** (-1 / 256)
 /** The share of late runs is the mean of about this many. */
 const LATE_RUNS = 128
 /**
- * Other programs and stalls only add time, so a statement's cost is the time within which a third
- * of its runs end, or a tenth on a starved host. Each run moves the cost a step towards itself.
+ * A statement's cost is a quantile of the costs of its runs, and each run moves it by a step. For a
+ * run that was alone, stalls only add time, so the quantile is low. The cost of a run beside others
+ * is an estimate that may err on both sides.
  */
-const COST = { step: 1.15, quantile: 1 / 3, quantileIfStarved: 1 / 10 } as const
+const COST = { step: 1.15, quantileAlone: 1 / 3, quantileBesideOthers: 1 / 2 } as const
+/** A forwarded read also burdens a peer, so answering must cost this many times as much. */
+const GAIN_MIN = 1.5
 /**
  * A starved host adds up to this much to each time that the node measures. If that counted, short
  * reads would pass for long ones, whose more careful routing would starve the node further.
@@ -55,9 +58,9 @@ export class Statement {
     return this.runs > COLD_ANSWERS
   }
 
-  handleLocalRun(nowMs: number, costMs: number, isStarved: boolean): void {
+  handleLocalRun(nowMs: number, costMs: number, isAlone: boolean): void {
     const age = nowMs / COST_RUNS.halfLifeMs
-    const quantile = isStarved ? COST.quantileIfStarved : COST.quantile
+    const quantile = isAlone ? COST.quantileAlone : COST.quantileBesideOthers
     if (this.localRuns.samplesAt(age) < COST_RUNS.min) this.costMs = Math.min(this.costMs, costMs)
     else if (costMs > this.costMs) this.costMs *= COST.step ** quantile
     else this.costMs = Math.max(costMs, this.costMs / COST.step ** (1 - quantile))
@@ -72,6 +75,8 @@ export interface Run {
   readonly isLate: boolean
   /** Whether this host has had no CPU to spare. */
   readonly isStarved: boolean
+  /** Whether no other statement of this node ran at the same copy. */
+  readonly isAlone: boolean
   /** The CPU time that the run may have cost this host; absent if it ran elsewhere. */
   readonly costMs: number | undefined
 }
@@ -119,10 +124,11 @@ export class StatementTimes {
     const statement = this.#statements.get(outline)
     if (statement === undefined) return false
     const { runs, localRuns, costMs, usual } = statement
-    if (runs === 0) return this.#anyCostMs < MESSAGES_OF_TRANSACTION * forwardMs
+    const worthMs = GAIN_MIN * forwardMs
+    if (runs === 0) return this.#anyCostMs < MESSAGES_OF_TRANSACTION * worthMs
     return localRuns.samplesAt(nowMs / COST_RUNS.halfLifeMs) < COST_RUNS.min
       ? usual.mean < WORTH_TRYING_MS
-      : costMs < forwardMs
+      : costMs < worthMs
   }
 
   /** Takes a statement that is no read. */
@@ -156,7 +162,7 @@ export class StatementTimes {
     if (usual.mean < SHORT_READ_MS) this.#shortRead.add(age, usual.mean)
     if (usual.mean >= REPORT.fromMs && statement.runs > 1)
       this.#report = { ms: usual.mean, atMs: nowMs }
-    if (run.costMs !== undefined) statement.handleLocalRun(nowMs, run.costMs, run.isStarved)
+    if (run.costMs !== undefined) statement.handleLocalRun(nowMs, run.costMs, run.isAlone)
     const costMs = Math.min(REPORT.fromMs, usual.mean, statement.costMs)
     this.#anyCostMs += (costMs - this.#anyCostMs) / COST_RUNS.max
     return usual.mean
