@@ -5,6 +5,7 @@
 import { join } from 'node:path'
 import { cpus } from 'node:os'
 import { background } from '../../../base/background.ts'
+import { allowedCpus } from '../../../base/process/granted.ts'
 import { readPseudoFile } from '../../../base/process/pseudo-file.ts'
 import { systemInformation } from './system-information.ts'
 
@@ -13,9 +14,6 @@ export interface CpuTicks {
   readonly total: number
   readonly idle: number
 }
-
-/** Highest number of CPUs that Linux supports. */
-const CPUS_MAX = 8_192
 
 /** Returns zeros when the system offers no counters. */
 export function readHostCpu(procRoot = '/proc', cpuNumbers = allowedCpus(procRoot)): CpuTicks {
@@ -72,17 +70,6 @@ function sumOf(counters: readonly CpuTicks[]): CpuTicks {
     total: counters.reduce((sum, { total }) => sum + total, 0),
     idle: counters.reduce((sum, { idle }) => sum + idle, 0),
   }
-}
-
-/** Reads the affinity of this process: "0-3,8" → [0, 1, 2, 3, 8]; empty when unknown. */
-export function allowedCpus(procRoot = '/proc'): number[] {
-  const status = readPseudoFile(join(procRoot, 'self/status')) ?? ''
-  const numbers: number[] = []
-  for (const range of /^Cpus_allowed_list:\s*(\S+)/m.exec(status)?.[1]?.split(',') ?? []) {
-    const [first = NaN, last = first] = range.split('-').map(Number)
-    for (let cpu = first; cpu <= Math.min(last, CPUS_MAX); cpu++) numbers.push(cpu)
-  }
-  return numbers
 }
 
 /** CPU usage between two readings, 0 to 100; null when no tick has passed. */

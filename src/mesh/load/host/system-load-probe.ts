@@ -9,14 +9,9 @@ import type { Glance } from '../core/strain.ts'
 import type { LoadReading } from '../core/types.ts'
 import { type TimerDelays, watchTimerDelays } from '../../../base/time/system-clock.ts'
 import { readCgroup, type CgroupReading } from '../../../base/process/cgroup.ts'
+import { allowedCpus, grantedCores } from '../../../base/process/granted.ts'
 import { glanceReader } from './glances.ts'
-import {
-  allowedCpus,
-  busyPercent,
-  cpuPercentReader,
-  readHostCpu,
-  type CpuTicks,
-} from './host-cpu.ts'
+import { busyPercent, cpuPercentReader, readHostCpu, type CpuTicks } from './host-cpu.ts'
 import { type HostMemory, hostMemoryReader } from './host-memory.ts'
 
 /**
@@ -121,7 +116,7 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
     )
     last = {
       cpuPercent: Math.min(100, Math.max(...cpuPercents)),
-      cores: Math.min(hostCores, ...after.cgroup.cpu.map(({ cores }) => cores)),
+      cores: grantedCores(after.cgroup, hostCores),
       memoryPercent: Math.min(100, Math.max(0, (100 * tightest.usedBytes) / tightest.limitBytes)),
       memoryBytes: Math.max(0, tightest.usedBytes),
       processCpuPercent,

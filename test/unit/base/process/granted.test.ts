@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest'
 import { grantedCores, grantedMemoryBytes } from '../../../../src/base/process/granted.ts'
-import { nextNice } from '../../../../src/base/process/priority.ts'
 
 it('grants the lowest limit of all enclosing groups', () => {
   const reading = {
@@ -10,14 +9,13 @@ it('grants the lowest limit of all enclosing groups', () => {
   expect([grantedMemoryBytes(reading), grantedCores(reading)]).toEqual([3e8, 0.5])
 })
 
-it.each([1, 4])('a node that never rests leaves its share to %i busy processes', (others) => {
-  let [nice, sum] = [-10, 0]
-  for (let second = 0; second < 100; second++) {
-    const weight = 1.25 ** -nice
-    const share = weight / (weight + others)
-    nice = nextNice(nice, share)
-    sum += share
-  }
-  expect(sum / 100).toBeGreaterThan(0.55)
-  expect(sum / 100).toBeLessThan(0.7)
+it.each([
+  { quota: 1.5, wholeCores: 1, allowed: 8, cores: 1.5 },
+  { quota: 1.5, wholeCores: 1, allowed: 1, cores: 1 },
+  // The affinity may list CPUs that are offline.
+  { quota: 4, wholeCores: 2, allowed: 128, cores: 2 },
+])('grants the fraction of a quota if the CPUs can deliver it: %o', (given) => {
+  const reading = { memory: [], cpu: [{ path: '', cores: given.quota, usedUs: 0 }] }
+  const cpuNumbers = () => Array.from({ length: given.allowed }, (_, cpu) => cpu)
+  expect(grantedCores(reading, given.wholeCores, cpuNumbers)).toBe(given.cores)
 })
