@@ -15,7 +15,7 @@ export const PRIORITY_OPTION_SPECS = {
   normalPriority: {
     form: onOff,
     default: false,
-    help: 'Do not raise the CPU priority of the node. Where Linux allows it, rdb start does so, to forward reads promptly from an overloaded host. Set it if another program on the host must come first.',
+    help: 'Do not change the CPU priority of the node or its engines. On Linux, rdb start raises the priority of the node, or else lowers that of its engines, to forward reads promptly from an overloaded host. Set it if another program on the host must come first.',
   },
 } as const satisfies OptionSpecs
 

@@ -63,6 +63,18 @@ export function readCgroup({
   }
 }
 
+/** Whether a control group other than the root decides this process's share of the CPU. */
+export function isInCpuGroup({
+  cgroupRoot = '/sys/fs/cgroup',
+  procRoot = '/proc',
+}: CgroupFolders = {}): boolean {
+  const groups = parseMembership(readPseudoFile(join(procRoot, 'self/cgroup')) ?? '')
+  if (groups.has('cpu')) return groups.get('cpu') !== '/'
+  // In version 2, each group under the CPU controller has a weight, except the host's root.
+  const folders = levels(cgroupRoot, groups.get('') ?? '/')
+  return folders.some((folder) => existsSync(join(folder, 'cpu.weight')))
+}
+
 /**
  * Maps controllers to paths, from lines like `4:memory:/a/b`, `1:cpu,cpuacct:/` and, for version 2,
  * `0::/a/b`.

@@ -6,7 +6,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { readFile, rm } from 'node:fs/promises'
 import { extname } from 'node:path'
 import { keptPath, runningNodePath } from '../../base/builds/kept-build.ts'
-import { atNormalPriority } from '../../base/process/priority.ts'
+import { atEnginePriority } from '../../base/process/priority.ts'
 import { connectLocal } from '../../base/local/connect-local.ts'
 import { background, guarded } from '../../base/background.ts'
 import {
@@ -101,8 +101,9 @@ export class EngineProcess {
     const { socketPath, clock } = deps
     this.#deps = deps
     this.#answeredMs = this.#lastUsedMs = clock.nowMs()
-    this.#child = atNormalPriority(() =>
+    this.#child = atEnginePriority(({ detached }) =>
       fork(keptPath(entry), [socketPath], {
+        detached,
         execPath: runningNodePath(),
         execArgv: extension === '.ts' ? sourceFlags : [],
         // An engine computes on libuv's pool, whose four threads are too few for queries at once.

@@ -152,7 +152,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     { LogCopy },
     { collectBuffersEarly },
     { boundHeapGrowth, collectAfterStart },
-    { raisePriority, restorePriority },
+    { planPriority, raisePriority, restorePriority },
     { systemClock },
     { logFileOf, readyMessage, startFileOf },
     { serviceManager },
@@ -201,6 +201,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
   if (context.ownsProcess) {
     collectBuffersEarly()
     boundHeapGrowth()
+    if (!options.normalPriority) planPriority()
   }
   const signals = watchSignals(context)
   try {
@@ -229,7 +230,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     const watched = manager.whileWorking(starting, serviceLimitsMs.start)
     const node = await unlessStuck(watched, signals.first, { log, context })
     copy?.start(log)
-    if (context.ownsProcess && !options.normalPriority) raisePriority(systemClock)
+    raisePriority(systemClock)
     reloadOnHangUp(node, log, context)
     await manager.ready(`${options.name} serves ${counted(options.databases.length, 'database')}`)
     await context.notifyParent(readyMessage)
@@ -244,12 +245,12 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
       await manager.whileWorking(node.stop(signal), options.drainMs + serviceLimitsMs.close)
     }
     // A restart replaces the process.
-    restorePriority()
+    await restorePriority()
     await copy?.flush()
     await restarter.finish()
     if (signal === null) throw new Exit(0)
   } finally {
-    restorePriority()
+    await restorePriority()
     await copy?.flush()
     signals.release()
   }
