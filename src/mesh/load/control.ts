@@ -1,16 +1,18 @@
-/** Control methods of `rdb drill`. Both return the load that the node then reports. */
+/** Control methods for the load. Those of `rdb drill` return the load that is then reported. */
 import { invalid, nullable, within } from '../../base/control/fields.ts'
 import { method } from '../../base/control/methods.ts'
 import { DRILL_MS_MAX } from './core/types.ts'
+import type { CpuWaitWatch } from './host/cpu-wait-watch.ts'
 import type { LoadDriver } from './load-driver.ts'
 import type { LoadView } from './views.ts'
 
 export interface Deps {
-  readonly load: { readonly driver: LoadDriver }
+  readonly load: { readonly driver: LoadDriver; readonly cpuWait: CpuWaitWatch }
   readonly memberViews: { localLoad(): LoadView }
 }
 
 export const loadMethods = {
+  'cpu-wait': method({}, ({ load }: Deps) => load.cpuWait.view()),
   'drill-start': method(
     {
       cpuPercent: nullable(within(0, 100, 'the CPU of a drill')),

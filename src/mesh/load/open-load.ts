@@ -10,6 +10,7 @@ import { LoadMonitor } from './core/load-monitor.ts'
 import { PeerLoads } from './core/peer-loads.ts'
 import { slowdownOf } from './core/slow-pace.ts'
 import type { CopyReport, LoadSnapshot, LoadThresholds, LoadReading } from './core/types.ts'
+import { type CpuWaitWatch, watchCpuWait } from './host/cpu-wait-watch.ts'
 import { createSystemLoadProbe } from './host/system-load-probe.ts'
 import { LoadDriver } from './load-driver.ts'
 import { type OverloadOptions, thresholdsOf } from './options.ts'
@@ -59,6 +60,7 @@ export interface LoadPlane extends Stoppable {
   /** The load of this host. The forecast is given to its `setExpected`. */
   readonly monitor: LoadMonitor
   readonly driver: LoadDriver
+  readonly cpuWait: CpuWaitWatch
   /** The loads that peers have reported. */
   readonly peers: PeerLoads
   readonly listeners: Listeners<LoadListener>
@@ -94,6 +96,7 @@ export async function openLoad(deps: LoadDeps): Promise<LoadPlane> {
       })
     }
     const followed = followPeers(deps, listeners)
+    const cpuWait = watchCpuWait(clock)
     const driver = new LoadDriver({
       monitor,
       clock,
@@ -114,12 +117,14 @@ export async function openLoad(deps: LoadDeps): Promise<LoadPlane> {
         members.setLoopDelay(reading.eventLoopDelayMs)
         listeners.notify((listener) => listener.handleReading?.(reading))
         onReading(reading)
+        cpuWait.tick()
       },
     })
     closers.keep('load', driver)
     return {
       monitor,
       driver,
+      cpuWait,
       listeners,
       ...followed,
       reportFrom: (added: Partial<ReportSources>) => {

@@ -9,6 +9,7 @@ import { CONFIG_ENV } from '../../../node/config/table.ts'
 import { softwareBuild, softwareVersion } from '../../../base/version.ts'
 import { dataDirOf, viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
+import { cpuWaitFindings } from './cpu-wait-check.ts'
 import { fail, type Finding, type Level, ok } from './finding.ts'
 import type { NodesView } from '../../../databases/views.ts'
 import { tunnelFindings } from './read-checks.ts'
@@ -111,7 +112,7 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
     host.yearFinding(context.wallMs()),
     state.exists ? await host.diskFinding(dataDir) : null,
     await host.filesFinding(pid),
-    pid === null ? null : await host.cpuWaitFinding(pid),
+    ...(state.isAnswering ? await cpuWaitFindings(node.at(dataDir)) : []),
     await host.udpBufferFinding(),
   ].filter((one) => one !== null)
   const areas = [...new Set(found.map(({ area }) => area))]

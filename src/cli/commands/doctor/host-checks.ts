@@ -1,4 +1,4 @@
-/** Checks the host: software, clock, disk, CPU, file descriptors and socket buffers. */
+/** Checks the host: software, clock, disk, file descriptors and socket buffers. */
 import { readFile, statfs } from 'node:fs/promises'
 import { type PackagesNotice, unusedPackagesNotice } from '../../../base/builds/bundled-packages.ts'
 import { untestedSystem } from '../../../base/process/platform.ts'
@@ -14,7 +14,6 @@ const diskBytesLow = 1_000_000_000
 const diskBytesOut = 100_000_000
 const filesWanted = 4_096
 const filesNeeded = 256
-const cpuWaitNotableS = 60
 /** Receive buffer that a node requests, enough for a burst of a few hundred datagrams. */
 const udpBufferBytes = 1 << 20
 
@@ -103,27 +102,6 @@ export async function filesFinding(pid: number | null): Promise<Finding | null> 
     `Raise the limit before the node starts: ulimit -n ${filesWanted}; for a service: LimitNOFILE=${filesWanted}`,
     isUnlimited ? Infinity : Number(soft),
     { failBelow: filesNeeded, warnBelow: filesWanted },
-  )
-}
-
-/**
- * Warns if the node has spent a good part of its time waiting for a CPU. Returns null otherwise,
- * and if the system does not say.
- * @param procRoot for tests
- */
-export async function cpuWaitFinding(pid: number, procRoot = '/proc'): Promise<Finding | null> {
-  const read = (name: string): Promise<string> =>
-    readFile(`${procRoot}/${pid}/${name}`, 'utf8').catch(() => '')
-  const [ranS = 0, waitedS = 0] = (await read('schedstat')).split(' ').map((ns) => Number(ns) / 1e9)
-  if (!(waitedS > cpuWaitNotableS && waitedS > ranS)) return null
-  const stat = await read('stat')
-  const isRaised = Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[16]) < 0
-  return warn(
-    'limits',
-    `the node has waited ${formatCount(Math.round(waitedS))} s for a CPU and run for ${formatCount(Math.round(ranS))} s, which delays the reads that it forwards`,
-    isRaised
-      ? 'Give its control group more of the host: CPUWeight=400 for a service, a higher CPU request and no CPU limit for a container.'
-      : 'Let it raise its priority, and leave out --normal-priority: LimitNICE=-10 and CPUWeight=400 for a service, --ulimit nice=30 for a container.',
   )
 }
 

@@ -7,7 +7,6 @@ import { addKey } from '../../../../../src/mesh/membership/keys/keyring-file.ts'
 import type { Finding } from '../../../../../src/cli/commands/doctor/finding.ts'
 import { examineFolder } from '../../../../../src/cli/commands/doctor/folder-checks.ts'
 import {
-  cpuWaitFinding,
   udpBufferFinding,
   yearFinding,
 } from '../../../../../src/cli/commands/doctor/host-checks.ts'
@@ -22,7 +21,6 @@ import {
   seedFindings,
   seedTarget,
 } from '../../../../../src/cli/commands/doctor/network-checks.ts'
-import { fixtureFolder } from '../../../../support/fixture-folder.ts'
 import type { NodeStatusView } from '../../../../../src/node/status-view.ts'
 import type { MemberView, ReachabilityView } from '../../../../../src/mesh/membership/views.ts'
 import type { KeysView } from '../../../../../src/mesh/membership/keys/views.ts'
@@ -125,20 +123,6 @@ describe('doctor: host', () => {
       (await udpBufferFinding(join(folder, 'large')))?.level,
       await udpBufferFinding(join(folder, 'none')),
     ]).toEqual(['sysctl -w net.core.rmem_max=1048576', 'ok', null])
-  })
-
-  it.each([
-    { ranS: 100, waitedS: 400, nice: 0, remedy: 'Let it raise its priority' },
-    { ranS: 100, waitedS: 400, nice: -10, remedy: 'Give its control group more' },
-    { ranS: 900, waitedS: 400, nice: 0, remedy: undefined },
-    { ranS: 2, waitedS: 9, nice: 0, remedy: undefined },
-  ])('says how to give a node the CPU once it has lacked it: %o', async (given) => {
-    const procRoot = fixtureFolder({
-      '7/schedstat': `${given.ranS * 1e9} ${given.waitedS * 1e9} 5`,
-      '7/stat': `7 (a b) S ${'0 '.repeat(15)}${given.nice} 11`,
-    })
-    const finding = await cpuWaitFinding(7, procRoot)
-    expect(finding?.remedy?.slice(0, given.remedy?.length)).toBe(given.remedy)
   })
 })
 
