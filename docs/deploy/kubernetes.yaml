@@ -68,6 +68,7 @@ spec:
           runAsGroup: 1000,
           fsGroup: 1000,
           fsGroupChangePolicy: OnRootMismatch,
+          seccompProfile: { type: RuntimeDefault },
         }
       initContainers:
         # A keyring that others may read is refused, and a mounted secret is one; it is copied once, since rotations change it in place. The volume's own
@@ -86,6 +87,7 @@ spec:
                 mv /data/keyring.new /data/node/keyring
               fi
               install -m 0600 /secrets/token /run/reedbase/token
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: secrets, mountPath: /secrets, readOnly: true }
@@ -134,7 +136,8 @@ spec:
               failureThreshold: 2,
             }
           resources:
-            # The request is the node's share of an overloaded host. A CPU limit would delay its reads.
+            # The request is the share of an overloaded host for the node and its engines. The node
+            # comes first, which needs no capability. A CPU limit would delay its reads.
             requests: { cpu: '1', memory: 512Mi }
             limits: { memory: 2Gi }
           securityContext:

@@ -20,13 +20,21 @@ spec:
     metadata:
       labels: { app: shop }
     spec:
-      securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
+      securityContext:
+        {
+          runAsNonRoot: true,
+          runAsUser: 1000,
+          runAsGroup: 1000,
+          fsGroup: 1000,
+          seccompProfile: { type: RuntimeDefault },
+        }
       initContainers:
         # A node refuses a keyring that others may read, as a mounted secret is.
         - name: keyring
           image: reedbase-mesh:0.9.0
           command:
             [sh, -ec, 'install -d -m 0700 /data/node; install -m 0600 /secrets/keyring /data/node']
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: secrets, mountPath: /secrets, readOnly: true }
@@ -48,6 +56,7 @@ spec:
               valueFrom: { secretKeyRef: { name: reedbase-sidecar, key: password } }
           # The request is the node's share of a busy pod. A CPU limit would delay every query.
           resources: { requests: { cpu: 500m } }
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           startupProbe:
             # It connects, because a killed node leaves its socket behind.
             exec:
@@ -65,6 +74,7 @@ spec:
           env:
             - { name: PGHOST, value: /run/reedbase }
             - { name: PGPORT, value: '7432' }
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           volumeMounts:
             - { name: socket, mountPath: /run/reedbase }
       volumes:

@@ -128,6 +128,12 @@ describe('docs/deploy', () => {
     )
   })
 
+  it('only the nodes without engines weigh more than other services', async () => {
+    const weightOf = async (name: string) => (await textOf(name)).match(/^(?:CPUWeight|Slice)=.*/gm)
+    expect(await weightOf('reedbase-mesh.service')).toEqual(['CPUWeight=100'])
+    expect(await weightOf('reedbase-app@.service')).toEqual(['CPUWeight=400', 'Slice=system.slice'])
+  })
+
   it('the sidecar listens where its application connects', async () => {
     const text = await textOf('sidecar.yaml')
     const { postgres } = optionsOf(text.replace('$(POD_NAME)', 'pod').match(/(?<=- )--\S+/g) ?? [])
@@ -149,11 +155,12 @@ describe('docs/deploy', () => {
     expect(probe()).toBe(1)
   })
 
-  it('systemd finds nothing wrong with the unit but the missing program', async ({ skip }) => {
+  it('systemd finds nothing wrong with the units but the missing program', async ({ skip }) => {
     skip(spawnSync('systemd-analyze', ['--version']).status !== 0, 'systemd is not installed')
     const { stderr } = await promisify(execFile)('systemd-analyze', [
       'verify',
       `${folderOfDeploy}reedbase-mesh.service`,
+      `${folderOfDeploy}reedbase-app@.service`,
     ]).catch((error: unknown) => error as { readonly stderr: string })
     expect(
       stderr
