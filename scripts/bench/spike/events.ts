@@ -1,7 +1,7 @@
 /** The events. Each starts on a calm mesh, and gives the timed reads of one round. */
 import type { Random } from '../../../src/base/core/random.ts'
+import { allowedCpus } from '../../../src/base/process/granted.ts'
 import {
-  allowedCpus,
   busyPercent,
   type CpuTicks,
   readHostCpu,

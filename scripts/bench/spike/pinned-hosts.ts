@@ -1,7 +1,7 @@
 /** Imitates a small virtual machine: a host with one core to itself, and no quota. */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { allowedCpus } from '../../../src/mesh/load/host/host-cpu.ts'
+import { allowedCpus } from '../../../src/base/process/granted.ts'
 import { defer } from '../overload/cleanup.ts'
 import { Host } from '../overload/host.ts'
 
