@@ -12,7 +12,7 @@ import { SHORT_READ_MS } from '../routing/core/record/statement-times.ts'
 import type { Review } from '../routing/core/held-copy.ts'
 import type { StayReason } from '../routing/core/stay-reasons.ts'
 import type { ReadTimes } from '../routing/read-times.ts'
-import { QUEUE_MOVE_MS, type OpenSession, type OpenSessions } from './open-sessions.ts'
+import { QUEUE_MOVE_MS, SHORT_AWAY_PATIENCE, type OpenSession, type OpenSessions } from './open-sessions.ts'
 
 const ROUND_MS = 250
 /** A split lasts longer than a round, so that sessions do not flap. */
@@ -78,7 +78,7 @@ export class Chances {
 }
 
 export interface ReviewDeps extends Pick<OpenSessions, 'splitOf'> {
-  readonly openSessions: Pick<OpenSessions, 'hasQueue' | 'isBusy' | 'leavesQueue' | 'review'>
+  readonly openSessions: Pick<OpenSessions, 'hasQueue' | 'isBusy' | 'isShortAway' | 'leavesQueue' | 'review'>
   readonly readTimes: Pick<ReadTimes, 'troubleAt'>
 }
 
@@ -172,13 +172,17 @@ export class DatabaseReview {
     // The spread keeps sessions with verdicts of their own from moving all at once.
     const isShared = isCommon && outcome === 'stay' && isByChance !== true
     const forMs = isShared ? (isForQueue ? QUEUE_MOVE_MS : roundMs) : roundMs * (1 + Math.random())
+    const isPatient =
+      stay === null &&
+      (isForQueue === true || isByChance === true) &&
+      this.#sessions.isShortAway(reader, peerId)
     const verdict = {
       outcome,
       stay,
       costMs,
       statements,
       epoch: owner.epoch,
-      untilMs: nowMs + forMs,
+      untilMs: nowMs + forMs * (isPatient ? SHORT_AWAY_PATIENCE : 1),
     }
     if (isShared) this.#stays.set(key, verdict)
     return verdict

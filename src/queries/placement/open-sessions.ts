@@ -23,6 +23,8 @@ type Deps = Pick<RouterDeps, 'self' | 'databases' | 'localView' | 'balance' | 'c
  * of the sessions with shorter reads than this, one leaves a queue in this time.
  */
 export const QUEUE_MOVE_MS = 50
+/** Reviews and moves are this many times rarer where `isShortAway` holds. */
+export const SHORT_AWAY_PATIENCE = 4
 
 export class OpenSessions {
   readonly #deps: Deps
@@ -64,14 +66,14 @@ export class OpenSessions {
 
   /** Whether a copy has so much to do that each of its sessions should look for itself. */
   isBusy(session: OpenSession, peerId: string): boolean {
-    return this.#deps.balance?.isBusy(peerId) === true && !this.#isShortAway(session, peerId)
+    return this.#deps.balance?.isBusy(peerId) === true && !this.isShortAway(session, peerId)
   }
 
   /**
    * Whether a short read has left the local copy. This host is then short of CPU, so that every
    * peer seems to have a queue. A review for each read would cost as much as forwarding the read.
    */
-  #isShortAway({ database, costMs = Infinity }: OpenSession, peerId: string): boolean {
+  isShortAway({ database, costMs = Infinity }: OpenSession, peerId: string): boolean {
     const { databases, self } = this.#deps
     return costMs < SHORT_READ_MS && peerId !== self.peerId && databases.get(database).local !== null
   }
@@ -97,9 +99,10 @@ export class OpenSessions {
     const { database, costMs = Infinity } = session
     const owner = this.#deps.databases.get(database)
     const takesTurns =
-      owner.local === null ? costMs < QUEUE_MOVE_MS : this.#isShortAway(session, peerId)
+      owner.local === null ? costMs < QUEUE_MOVE_MS : this.isShortAway(session, peerId)
     if (!takesTurns) return false
-    return this.#deps.clock.nowMs() - (this.#movedMs.get(owner) ?? -Infinity) < QUEUE_MOVE_MS
+    const turnMs = QUEUE_MOVE_MS * (owner.local === null ? 1 : SHORT_AWAY_PATIENCE)
+    return this.#deps.clock.nowMs() - (this.#movedMs.get(owner) ?? -Infinity) < turnMs
   }
 
   /** Returns the plan that a new connection would follow. */

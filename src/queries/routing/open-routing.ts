@@ -103,7 +103,7 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
     load.listeners.add({
       handleReading: ({ processCpuPercent }) => {
         readTimes.forwarding.handleReading(clock.nowMs(), processCpuPercent)
-        avoided.review(); for (const d of databases.served()) if (process.env.DBG) { const s = readTimes.recordOf(d).statements as any; log.info(`DBG F=${readTimes.forwarding.ms.toFixed(2)} ` + s.dbg()) }
+        avoided.review()
       },
     })
     const readShares = new ReadShares({

@@ -90,7 +90,6 @@ export class StatementTimes {
   #anyCostMs = 0
   #report = { ms: 0, atMs: -Infinity }
 
-  dbg(): string { return [...this.#statements.values()].filter((s) => s.runs > 5).map((s) => `usual ${s.usual.mean.toFixed(2)} cost ${s.costMs.toFixed(2)}`).join() }
   get isEmpty(): boolean {
     return this.#reads === 0
   }
