@@ -1,11 +1,7 @@
 /** The events. Each starts on a calm mesh, and gives the timed reads of one round. */
 import type { Random } from '../../../src/base/core/random.ts'
 import { allowedCpus } from '../../../src/base/process/granted.ts'
-import {
-  busyPercent,
-  type CpuTicks,
-  readHostCpu,
-} from '../../../src/mesh/load/host/host-cpu.ts'
+import { busyPercent, type CpuTicks, readHostCpu } from '../../../src/mesh/load/host/host-cpu.ts'
 import { cpuSeconds } from '../node-process-figures.ts'
 import { withForeignLoad } from '../overload/foreign-load.ts'
 import { offerDuring, type Stream } from './arrivals.ts'

@@ -257,7 +257,10 @@ export class FreshReads {
       const { defer, clock } = this.#deps
       const ask = (): Promise<string | null> =>
         this.#ifReached(peerId, this.requiredAt(peerId, 'node'))
-      this.#checks.set(peerId, (check = new SharedQuestion({ ask, defer, timeoutMs: CHECK_MS, clock })))
+      this.#checks.set(
+        peerId,
+        (check = new SharedQuestion({ ask, defer, timeoutMs: CHECK_MS, clock })),
+      )
     }
     return check
   }

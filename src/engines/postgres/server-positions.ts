@@ -153,7 +153,9 @@ export class ServerPositions {
     if ((watch.roundTripMs ?? 0) >= FAR_MS || history === null) return read()
     if (role !== 'primary') {
       const lineage = lineageOf(watch.state) as Lineage
-      return watch.whenAnswered(REPLAYED_QUERY, (rows) => finish(positionAt(lineage, rows?.[0]?.[0])))
+      return watch.whenAnswered(REPLAYED_QUERY, (rows) =>
+        finish(positionAt(lineage, rows?.[0]?.[0])),
+      )
     }
     if (!this.#isSnapshotSteady) return read()
     watch.whenAnswered(SNAPSHOT_QUERY, (rows) => {

@@ -12,7 +12,12 @@ import { SHORT_READ_MS } from '../routing/core/record/statement-times.ts'
 import type { Review } from '../routing/core/held-copy.ts'
 import type { StayReason } from '../routing/core/stay-reasons.ts'
 import type { ReadTimes } from '../routing/read-times.ts'
-import { QUEUE_MOVE_MS, SHORT_AWAY_PATIENCE, type OpenSession, type OpenSessions } from './open-sessions.ts'
+import {
+  QUEUE_MOVE_MS,
+  SHORT_AWAY_PATIENCE,
+  type OpenSession,
+  type OpenSessions,
+} from './open-sessions.ts'
 
 const ROUND_MS = 250
 /** A split lasts longer than a round, so that sessions do not flap. */
@@ -78,7 +83,10 @@ export class Chances {
 }
 
 export interface ReviewDeps extends Pick<OpenSessions, 'splitOf'> {
-  readonly openSessions: Pick<OpenSessions, 'hasQueue' | 'isBusy' | 'isShortAway' | 'leavesQueue' | 'review'>
+  readonly openSessions: Pick<
+    OpenSessions,
+    'hasQueue' | 'isBusy' | 'isShortAway' | 'leavesQueue' | 'review'
+  >
   readonly readTimes: Pick<ReadTimes, 'troubleAt'>
 }
 

@@ -75,7 +75,9 @@ export class OpenSessions {
    */
   isShortAway({ database, costMs = Infinity }: OpenSession, peerId: string): boolean {
     const { databases, self } = this.#deps
-    return costMs < SHORT_READ_MS && peerId !== self.peerId && databases.get(database).local !== null
+    return (
+      costMs < SHORT_READ_MS && peerId !== self.peerId && databases.get(database).local !== null
+    )
   }
 
   /** Whether a session should leave its copy's queue before its next read. */

@@ -48,3 +48,41 @@ describe('a read that leaves the local replica', () => {
     expect(await requiredBy(true, never, Promise.resolve(null))).toBe('waits')
   })
 })
+
+describe('reads that leave the local replica for a near one', () => {
+  function open() {
+    const clock = new VirtualClock()
+    const questions: Array<(position: string) => void> = []
+    const currentPosition = () => new Promise<string>((resolve) => questions.push(resolve))
+    const own = new LocalCopy(fakeEngine({ kind: 'postgres', role: 'replica', currentPosition }))
+    const reaches = (position: string) => Promise.resolve(position === LOCAL)
+    const other = { isPrimary: false, hasPositions: true, roundTripMs: 0.3, reaches }
+    const reads = new FreshReads({
+      ...{ clock, self: { peerId: 'self' }, local: () => own, isPrimaryUp: () => true },
+      primary: () => ({ system: '7', timeline: 1 }) as never,
+      askCommitted: (finish) => finish(null),
+      copies: { isReplicated: true, listed: [], copyAt: () => other as never },
+    })
+    const demand = reads.gate.standing({
+      peerId: 'other',
+      level: 'node',
+      maxStalenessMs: null,
+      after: '',
+    })
+    const read = () => new Promise((resolve) => reads.whenReached(demand, resolve))
+    return { clock, questions, read }
+  }
+
+  it('share a check, but never one that began before they arrived', async () => {
+    const { clock, questions, read } = open()
+    const [first, ...later] = Array.from({ length: 10 }, read)
+    await clock.pass(1)
+    questions[0]?.(LOCAL)
+    expect(await first).toBe(LOCAL)
+    await clock.pass(1)
+    // The local replica has got a commit meanwhile, which the other one lacks.
+    questions[1]?.(WRITTEN)
+    expect(new Set(await Promise.all(later))).toEqual(new Set([null]))
+    expect(questions).toHaveLength(2)
+  })
+})

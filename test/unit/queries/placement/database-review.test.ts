@@ -6,12 +6,13 @@ import { VirtualClock } from '../../../support/clock.ts'
 function open() {
   const clock = new VirtualClock()
   const owner = { name: 'db', epoch: 0, local: null, hasOtherCopies: true }
-  const mesh = { isSplit: false, hasQueue: false, isBusy: false, isSlow: false }
+  const mesh = { isSplit: false, hasQueue: false, isBusy: false, isSlow: false, isShort: false }
   const ask = vi.fn((): Review => ({ outcome: 'stay', stay: null }))
   const splitOf = vi.fn(() => ({ isSplit: mesh.isSplit, stay: null }))
   const openSessions = {
     hasQueue: () => mesh.hasQueue,
     isBusy: () => mesh.isBusy,
+    isShortAway: () => mesh.isShort,
     leavesQueue: () => false,
     review: ask,
   }
@@ -64,6 +65,19 @@ describe('the verdict on a copy', () => {
     ask.mockReturnValue(answer)
     for (const moves of [session(), session()]) moves()
     expect(ask).toHaveBeenCalledTimes(2)
+  })
+
+  it.each([
+    [false, 5, 10],
+    [true, 1, 3],
+  ])('that is a matter of chance lasts longer for a short read: %s', (isShort, least, most) => {
+    const { clock, mesh, ask, session } = open()
+    mesh.isShort = isShort
+    ask.mockReturnValue({ outcome: 'stay', stay: null, isByChance: true })
+    const moves = session()
+    for (let ms = 0; ms < 2_500; ms += 10, clock.advance(10)) moves()
+    expect(ask.mock.calls.length).toBeGreaterThanOrEqual(least)
+    expect(ask.mock.calls.length).toBeLessThanOrEqual(most)
   })
 
   it('stands once it says to move, since that has used up a turn', () => {

@@ -100,8 +100,7 @@ function queueAt(
     for (const there of peers().map(({ peerId }) => statementsAt(peerId)))
       relayed += there.count + there.connecting
     // Relaying a long read takes only a part of its time, unless the host has none to spare.
-    const all =
-      count + relayed * (local.overloaded ? 1 : Math.min(1, forwardMs / usualMs))
+    const all = count + relayed * (local.overloaded ? 1 : Math.min(1, forwardMs / usualMs))
     forCpu = Math.max(perStatement * all, alone * ((all + 1) / fullCores - 1))
   }
   // Each statement that ends frees a connection.

@@ -55,3 +55,24 @@ describe('a sick copy', () => {
     expect(firstAmong([near, far], {}, { left: [{ peerId: 'near', code: 'overdue' }] })).toBe('far')
   })
 })
+
+describe('a short read at an overloaded copy', () => {
+  const local = {
+    ...GATEWAY,
+    role: 'replica',
+    ready: true,
+    overloaded: true,
+    excessRatio: 1,
+  } as const
+  const distant = { ...far, latencyMs: 40 }
+
+  it('leaves for a near peer, but stays if it is answered before it could reach the peer', () => {
+    const firstFor = (peer: typeof near, costMs: number) =>
+      firstAmong([peer], { local }, { costMs })
+    expect([firstFor(near, 1), firstFor(distant, 1), firstFor(distant, 20)]).toEqual([
+      'near',
+      'self',
+      'far',
+    ])
+  })
+})

@@ -78,6 +78,7 @@ function generate(seed: number) {
     explain: true,
     measured: {
       usualMs: costMs || 0.5,
+      forwardMs: 0.3,
       distanceMsTo: ({ latencyMs }) => latencyMs,
       paceAt: at,
       statementsAt: at,

@@ -214,20 +214,55 @@ describe('a damaged copy', () => {
   })
 })
 
+describe('on a starved host, the usual time of a statement', () => {
+  it.each([
+    ['does not take in the waits of the node', 1, 30, [1, 1]],
+    ['still falls', 30, 1, [1, 5]],
+    ['still rises if the statement has become much longer', 20, 190, [80, 190]],
+  ])('%s', (_, usualMs, ms, [least, most]) => {
+    const { record, read } = open({ maySuspect: false, usualMs })
+    read('a', ms, { times: 3_000, isStarved: true })
+    expect(record.statements.usualMs('q')).toBeGreaterThanOrEqual(least as number)
+    expect(record.statements.usualMs('q')).toBeLessThanOrEqual(most as number)
+  })
+})
+
 describe('a cheap statement', () => {
   it('is one that costs the local copy little in a good part of its runs', () => {
     const { record, time, read } = open()
-    const isCheap = (outline: string) => record.statements.isCheap(time.nowMs, outline)
+    const isCheap = (outline: string) => record.statements.isCheap(time.nowMs, outline, 0.3)
     for (const costMs of [30, 0.2, 30, 0.2, 30, 0.2])
       read('a', costMs, { outline: 'look-up', costMs })
     read('a', 8, { times: 6, costMs: 8 })
     expect(['look-up', 'q', 'new'].map(isCheap)).toEqual([true, false, false])
   })
 
+  it('is one that costs less than forwarding does, whatever that is', () => {
+    const { record, time, read } = open()
+    read('a', 1, { times: 40, costMs: 1 })
+    const isCheap = (forwardMs: number) => record.statements.isCheap(time.nowMs, 'q', forwardMs)
+    expect([0.1, 0.3, 1, 3].map(isCheap)).toEqual([false, false, true, true])
+  })
+
+  it('is not one whose first runs of a burst seem to cost nothing', () => {
+    const { record, time, read } = open()
+    read('a', 1, { times: 10, costMs: 1 })
+    for (let bursts = 0; bursts < 50; bursts++)
+      for (const costMs of [0.05, 0.3, 1, 1.5, 2]) read('a', 1, { costMs, running: 8 })
+    expect(record.statements.isCheap(time.nowMs, 'q', 0.3)).toBe(false)
+  })
+
+  it('ceases to be one soon after its plan has changed', () => {
+    const { record, time, read } = open({ maySuspect: false })
+    read('a', 0.1, { times: 100, costMs: 0.1 })
+    read('a', 50, { times: 30, costMs: 25, running: 2, isStarved: true })
+    expect(record.statements.isCheap(time.nowMs, 'q', 0.3)).toBe(false)
+  })
+
   it('may be one that is quick elsewhere, until it has had some runs here', () => {
     const { record, time, read } = open()
     read('b', 100, { outline: 'report' })
-    const isCheap = (outline: string) => record.statements.isCheap(time.nowMs, outline)
+    const isCheap = (outline: string) => record.statements.isCheap(time.nowMs, outline, 0.3)
     expect(['q', 'report'].map(isCheap)).toEqual([true, false])
   })
 })
