@@ -101,8 +101,8 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
     const { nameOf, self } = membership
     const avoided = new AvoidedCopies({ ...deps, selfPeerId: self.peerId, nameOf, readTimes })
     load.listeners.add({
-      handleReading: ({ processCpuPercent }) => {
-        readTimes.forwarding.handleReading(clock.nowMs(), processCpuPercent)
+      handleReading: (reading) => {
+        readTimes.costs.handleReading(clock.nowMs(), reading)
         avoided.review()
       },
     })

@@ -11,7 +11,7 @@ import { perShape, shapeOf } from '../../sql/postgres-shape.ts'
 import type { RoutingOptions } from './core/options.ts'
 import { canRelieve } from './core/pressure.ts'
 import { isFarLonger } from './core/record/copy-health.ts'
-import { ForwardingCost } from './core/record/forwarding-cost.ts'
+import { HostCosts, STARVED_CPU_PERCENT } from './core/record/host-costs.ts'
 import { ReadRecord } from './core/record/read-record.ts'
 import { SHORT_READ_MS } from './core/record/statement-times.ts'
 import type { Sign } from './core/record/suspicion.ts'
@@ -21,8 +21,6 @@ const OUTLINE_CHARACTERS_MAX = 1_000
 const VALUES = /'[^']*'|\b\d[\d., ]*/g
 /** From this CPU use on, reads may be long because they wait for a core. */
 const BUSY_CPU_PERCENT = 50
-/** From this CPU use on, the node itself waits for a core. */
-const STARVED_CPU_PERCENT = 80
 
 export interface ReadTimesDeps {
   readonly selfPeerId: string
@@ -52,7 +50,7 @@ export interface TimedStatement {
 export class ReadTimes {
   readonly #deps: ReadTimesDeps
   readonly #records = new WeakMap<Database, ReadRecord>()
-  readonly forwarding = new ForwardingCost()
+  readonly costs = new HostCosts()
 
   constructor(deps: ReadTimesDeps) {
     this.#deps = deps
@@ -94,7 +92,7 @@ export class ReadTimes {
       const isCheap =
         local === null
           ? usualMs < SHORT_READ_MS
-          : local.engineKind === 'postgres' && times.isCheap(nowMs, outline, this.forwarding.ms)
+          : local.engineKind === 'postgres' && times.isCheap(nowMs, outline, this.costs.forwardMs)
       if (!isCheap) costMs = Math.max(costMs, usualMs)
     }
     return costMs
@@ -122,7 +120,8 @@ export class ReadTimes {
     const [record, outline] = [this.recordOf(database), outlineOf(sql)]
     if (!isRead) return record.statements.handleOther(outline)
     const [distanceMs, isLocal] = [copy.roundTripMs ?? 0, peerId === selfPeerId]
-    this.forwarding.handleRead(!isLocal)
+    const isStarved = (monitor.strain.peakPercent ?? 0) >= STARVED_CPU_PERCENT
+    if (!isLocal) this.costs.handleForwarded()
     // Statements that run at once share the cores. A quota of less than a core lets a single short
     // statement run at full speed.
     const coresEach = running === 1 ? 1 : Math.min(1, monitor.cores / running)
@@ -134,8 +133,10 @@ export class ReadTimes {
       distanceMs,
       running,
       isHostIdle: isLocal && running > 1 && this.#isHostIdle,
-      isStarved: (monitor.strain.peakPercent ?? 0) >= STARVED_CPU_PERCENT,
-      costMs: isLocal ? durationMs * coresEach : undefined,
+      isStarved,
+      costMs: isLocal
+        ? this.costs.handleLocal(durationMs * coresEach, running === 1 && !isStarved)
+        : undefined,
     })
   }
 

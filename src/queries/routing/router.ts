@@ -14,7 +14,7 @@ import { measuredLatencyMs } from './core/explain-candidates.ts'
 import { reviewHeld, type HeldCopy, type Review } from './core/held-copy.ts'
 import { parseRoutingOptions, ROUTING_OPTIONS, type RoutingOptions } from './core/options.ts'
 import { firstOf, planRoute, type Plan, type PlanInput } from './core/plan-route.ts'
-import { FIRST_FORWARD_MS } from './core/record/forwarding-cost.ts'
+import { FIRST_FORWARD_MS } from './core/record/host-costs.ts'
 import { ReadRecord, type Departure } from './core/record/read-record.ts'
 import { lowest } from './core/strategies/choices.ts'
 import { nearest } from './core/strategies/nearest.ts'
@@ -206,7 +206,7 @@ export class Router {
     const usualMs = costMs === 0 ? shortMs : costMs === Infinity ? meanMs : costMs
     return {
       usualMs,
-      forwardMs: readTimes?.forwarding.ms ?? FIRST_FORWARD_MS,
+      forwardMs: readTimes?.costs.forwardMs ?? FIRST_FORWARD_MS,
       distanceMsTo: (peer) => {
         const directMs = owner.copyAt(peer.peerId)?.roundTripMs
         if (routeTo(peer.peerId) === null) return directMs ?? measuredLatencyMs(peer)

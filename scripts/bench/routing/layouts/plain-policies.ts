@@ -1,6 +1,6 @@
 /** Plain balancers, which choose among the copies that the product's rule allows. */
 import { randomInteger } from '../../../../src/base/core/random.ts'
-import { FIRST_FORWARD_MS } from '../../../../src/queries/routing/core/record/forwarding-cost.ts'
+import { FIRST_FORWARD_MS } from '../../../../src/queries/routing/core/record/host-costs.ts'
 import { isPressed, type Entry, type Host, type Policy } from './run.ts'
 
 export const PLAIN_POLICIES: Readonly<Record<string, Policy>> = {

@@ -44,7 +44,7 @@ export interface AnsweredRead {
   readonly isHostIdle?: boolean
   /** This node's host has no CPU to spare, which adds to the time of a read at any copy. */
   readonly isStarved?: boolean
-  /** The CPU time that the read may have cost this host. Present at the local copy. */
+  /** The CPU time that the read has cost the local server, if that is known (host-costs.ts). */
   readonly costMs?: number | undefined
 }
 
@@ -193,7 +193,7 @@ export class ReadRecord {
     if (isCold && workMs > usualMs) return
     const countedMs = Math.min(aloneMs, SURPRISE_MAX * pace.alone * usualMs)
     const { isStarved = false } = read
-    const run = { aloneMs, countedMs, isLate, costMs, isStarved, isAlone: running === 1 }
+    const run = { aloneMs, countedMs, isLate, costMs, isStarved }
     const newUsualMs = this.statements.handleRun(nowMs, age, outline, run)
     // A new statement has nothing to be compared with.
     if (!isCold && usualMs !== Infinity)

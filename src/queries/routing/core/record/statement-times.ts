@@ -16,22 +16,17 @@ const USUAL_HALF_LIVES = 4
 const LONGEST_FADE = 2 ** (-1 / 256)
 /** The share of late runs is the mean of about this many. */
 const LATE_RUNS = 128
-/**
- * A statement's cost is a quantile of the costs of its runs, and each run moves it by a step. For a
- * run that was alone, stalls only add time, so the quantile is low. The cost of a run beside others
- * is an estimate that may err on both sides.
- */
-const COST = { step: 1.15, quantileAlone: 1 / 3, quantileBesideOthers: 1 / 2 } as const
-/** A forwarded read also burdens a peer, so answering must cost this many times as much. */
-const GAIN_MIN = 1.5
+/** A statement's cost is the median of its local runs, and each run moves it by this factor. */
+const COST_STEP = 1.1
+const COST_RUNS = { min: 4, max: 32, halfLifeMs: 120_000 } as const
+const COST_MS_MIN = 0.05
+/** The node also relays a read that stays, so a move adds only this part of its cost. */
+const ADDED_RATIO = 2 / 3
 /**
  * A starved host adds up to this much to each time that the node measures. If that counted, short
  * reads would pass for long ones, whose more careful routing would starve the node further.
  */
 const STARVED_MS_MAX = 100
-const COST_RUNS = { min: 4, max: 32, halfLifeMs: 120_000 } as const
-/** A statement that usually takes longer is not tried at an overloaded copy to learn its cost. */
-const WORTH_TRYING_MS = 20
 /** To forward a transaction, the node also forwards its BEGIN and its COMMIT. */
 const MESSAGES_OF_TRANSACTION = 3
 /** A read that takes this long is a report, which may follow in any transaction for 10 minutes. */
@@ -41,7 +36,7 @@ const STATEMENTS_MAX = 2_048
 /** All times are those without a queue. */
 export class Statement {
   readonly usual = new FadingMean()
-  /** What a run at the local copy costs this host. */
+  /** The CPU time that a run costs the local server. */
   costMs = Infinity
   /** Counts the recent runs at the local copy. */
   readonly localRuns = new FadingMean()
@@ -58,12 +53,11 @@ export class Statement {
     return this.runs > COLD_ANSWERS
   }
 
-  handleLocalRun(nowMs: number, costMs: number, isAlone: boolean): void {
-    const age = nowMs / COST_RUNS.halfLifeMs
-    const quantile = isAlone ? COST.quantileAlone : COST.quantileBesideOthers
+  handleLocalRun(nowMs: number, runMs: number): void {
+    const [age, costMs] = [nowMs / COST_RUNS.halfLifeMs, Math.max(COST_MS_MIN, runMs)]
     if (this.localRuns.samplesAt(age) < COST_RUNS.min) this.costMs = Math.min(this.costMs, costMs)
-    else if (costMs > this.costMs) this.costMs *= COST.step ** quantile
-    else this.costMs = Math.max(costMs, this.costMs / COST.step ** (1 - quantile))
+    else if (costMs > this.costMs) this.costMs = Math.min(costMs, this.costMs * COST_STEP)
+    else this.costMs = Math.max(costMs, this.costMs / COST_STEP)
     this.localRuns.add(age, 1, COST_RUNS.max)
   }
 }
@@ -75,9 +69,7 @@ export interface Run {
   readonly isLate: boolean
   /** Whether this host has had no CPU to spare. */
   readonly isStarved: boolean
-  /** Whether no other statement of this node ran at the same copy. */
-  readonly isAlone: boolean
-  /** The CPU time that the run may have cost this host; absent if it ran elsewhere. */
+  /** The CPU time that the run has cost the local server; absent if that is not known. */
   readonly costMs: number | undefined
 }
 
@@ -115,18 +107,18 @@ export class StatementTimes {
   }
 
   /**
-   * Whether a statement costs the local server less than `forwardMs`. One that has never run
-   * moves, as an analyst's query should. If it is quick elsewhere, it gets a few runs here. A
-   * statement such as BEGIN counts as an average read, since any may follow it.
+   * Whether a statement costs the local server less than a move would add to the node's work. One
+   * that has never run moves, as an analyst's query should. If it is short, it stays until its cost
+   * is known. A statement such as BEGIN counts as an average read, since any may follow it.
    */
   isCheap(nowMs: number, outline: string, forwardMs: number): boolean {
     const statement = this.#statements.get(outline)
     if (statement === undefined) return false
     const { runs, localRuns, costMs, usual } = statement
-    const worthMs = GAIN_MIN * forwardMs
+    const worthMs = ADDED_RATIO * forwardMs
     if (runs === 0) return this.#anyCostMs < MESSAGES_OF_TRANSACTION * worthMs
     return localRuns.samplesAt(nowMs / COST_RUNS.halfLifeMs) < COST_RUNS.min
-      ? usual.mean < WORTH_TRYING_MS
+      ? usual.mean < SHORT_READ_MS
       : costMs < worthMs
   }
 
@@ -161,7 +153,7 @@ export class StatementTimes {
     if (usual.mean < SHORT_READ_MS) this.#shortRead.add(age, usual.mean)
     if (usual.mean >= REPORT.fromMs && statement.runs > 1)
       this.#report = { ms: usual.mean, atMs: nowMs }
-    if (run.costMs !== undefined) statement.handleLocalRun(nowMs, run.costMs, run.isAlone)
+    if (run.costMs !== undefined) statement.handleLocalRun(nowMs, run.costMs)
     const costMs = Math.min(REPORT.fromMs, usual.mean, statement.costMs)
     this.#anyCostMs += (costMs - this.#anyCostMs) / COST_RUNS.max
     return usual.mean

@@ -15,7 +15,7 @@ it.each([
   const primary = peerView({ peerId: 'primary', role: 'primary', latencyMs: questionMs })
   const situation = { request: {}, local: GATEWAY, options: parseRoutingOptions() }
   const { queueMs } = estimate(primary, situation as unknown as Situation, {
-    ...{ usualMs: 2, questionMs, waitingForPosition, fullCores: null },
+    ...{ usualMs: 2, forwardMs: 0.3, questionMs, waitingForPosition, fullCores: null },
     distanceMsTo: () => questionMs,
     paceAt: () => ({ alone: 1, perStatement: 0.25 }),
     statementsAt: () => ({ count, connecting: 0, recentMs: 0, connectMs: 0 }),

@@ -231,7 +231,7 @@ describe('a cheap statement', () => {
   it('is one that costs the local copy little in a good part of its runs', () => {
     const { record, time, read } = open()
     const isCheap = (outline: string) => record.statements.isCheap(time.nowMs, outline, 0.3)
-    for (const costMs of [30, 0.2, 30, 0.2, 30, 0.2])
+    for (const costMs of [30, 0.1, 30, 0.1, 30, 0.1])
       read('a', costMs, { outline: 'look-up', costMs })
     read('a', 8, { times: 6, costMs: 8 })
     expect(['look-up', 'q', 'new'].map(isCheap)).toEqual([true, false, false])
@@ -241,7 +241,7 @@ describe('a cheap statement', () => {
     const { record, time, read } = open()
     read('a', 1, { times: 40, costMs: 1 })
     const isCheap = (forwardMs: number) => record.statements.isCheap(time.nowMs, 'q', forwardMs)
-    expect([0.1, 0.3, 1, 3].map(isCheap)).toEqual([false, false, true, true])
+    expect([0.1, 0.3, 2, 3].map(isCheap)).toEqual([false, false, true, true])
   })
 
   it('is not one whose first runs of a burst seem to cost nothing', () => {
@@ -260,7 +260,7 @@ describe('a cheap statement', () => {
   })
 
   it('may be one that is quick elsewhere, until it has had some runs here', () => {
-    const { record, time, read } = open()
+    const { record, time, read } = open({ usualMs: 2 })
     read('b', 100, { outline: 'report' })
     const isCheap = (outline: string) => record.statements.isCheap(time.nowMs, outline, 0.3)
     expect(['q', 'report'].map(isCheap)).toEqual([true, false])
