@@ -135,7 +135,11 @@ export class ReadTimes {
       isHostIdle: isLocal && running > 1 && this.#isHostIdle,
       isStarved,
       costMs: isLocal
-        ? this.costs.handleLocal(durationMs * coresEach, running === 1 && !isStarved)
+        ? this.costs.handleLocal(
+            record.statements.add(outline),
+            durationMs * coresEach,
+            running === 1 && !isStarved,
+          )
         : undefined,
     })
   }

@@ -18,6 +18,7 @@ const READS_MIN = 200
 const SECONDS = 10
 /** A high cost keeps reads local, so that no new figure would ever correct it. */
 const HOLDS_MS = 120_000
+const STATEMENTS_MAX = 2_048
 /** Waking an idle server and then the node takes about this multiple of the cost of forwarding. */
 const WAKING_RATIO = 2
 /** From this CPU use on, the node itself waits for a core. */
@@ -31,29 +32,43 @@ export interface CpuReading {
   readonly processCpuPercent: number
 }
 
+/** A statement whose cost is measured. */
+export interface Costed {
+  /** Takes the mean cost of its runs in the last second. */
+  handleMeasured(nowMs: number, costMs: number, runs: number): void
+}
+
 export class HostCosts {
   forwardMs = FIRST_FORWARD_MS
   #figuresMs = [FIRST_FORWARD_MS]
   #measuredAtMs = -Infinity
   #readAtMs: number | null = null
   #second = { forwarded: 0, local: 0, localMs: 0 }
-  /** The part of a local read's time that is CPU time; null if the last second has not shown it. */
-  #cpuRatio: number | null = 1
+  /** The local runs of this second, by statement. */
+  readonly #runs = new Map<Costed, { ms: number; count: number }>()
+  /** Whether the last second has shown the costs, which no single read can then improve on. */
+  #isMeasuring = false
 
   handleForwarded(): void {
     this.#second.forwarded++
   }
 
   /**
-   * Returns what a read has cost the local server; undefined if its time says too little.
+   * Counts a local read. Returns its cost if its own time shows that; otherwise undefined.
    * @param ms the time of the read, multiplied by its share of the cores
    * @param isUndisturbed whether it has run alone, on a host with CPU to spare
    */
-  handleLocal(ms: number, isUndisturbed: boolean): number | undefined {
+  handleLocal(statement: Costed, ms: number, isUndisturbed: boolean): number | undefined {
+    // Without load readings, the time is all that is known.
+    if (this.#readAtMs === null) return ms
     this.#second.local++
     this.#second.localMs += ms
-    if (isUndisturbed) return Math.max(0, ms - WAKING_RATIO * this.forwardMs)
-    return this.#cpuRatio === null ? undefined : this.#cpuRatio * ms
+    let runs = this.#runs.get(statement)
+    if (runs === undefined && this.#runs.size < STATEMENTS_MAX)
+      this.#runs.set(statement, (runs = { ms: 0, count: 0 }))
+    if (runs !== undefined) [runs.ms, runs.count] = [runs.ms + ms, runs.count + 1]
+    if (this.#isMeasuring || !isUndisturbed) return undefined
+    return Math.max(0, ms - WAKING_RATIO * this.forwardMs)
   }
 
   handleReading(
@@ -73,8 +88,13 @@ export class HostCosts {
     this.forwardMs = Math.min(...this.#figuresMs)
 
     // While most reads leave, the few local ones mostly wait for the node.
-    const isTelling = local > forwarded && (local >= READS_MIN || cpuPercent >= STARVED_CPU_PERCENT)
+    this.#isMeasuring =
+      local > forwarded && (local >= READS_MIN || cpuPercent >= STARVED_CPU_PERCENT)
     const othersMs = Math.max(0, (elapsedMs * cores * cpuPercent) / 100 - nodeMs)
-    this.#cpuRatio = !isTelling ? null : othersMs < localMs ? othersMs / localMs : 1
+    const cpuRatio = othersMs < localMs ? othersMs / localMs : 1
+    if (this.#isMeasuring)
+      for (const [statement, { ms, count }] of this.#runs)
+        statement.handleMeasured(nowMs, (cpuRatio * ms) / count, count)
+    this.#runs.clear()
   }
 }

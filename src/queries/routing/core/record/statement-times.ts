@@ -16,7 +16,7 @@ const USUAL_HALF_LIVES = 4
 const LONGEST_FADE = 2 ** (-1 / 256)
 /** The share of late runs is the mean of about this many. */
 const LATE_RUNS = 128
-/** A statement's cost is the median of its local runs, and each run moves it by this factor. */
+/** A single run moves the cost of its statement by at most this factor, towards the median. */
 const COST_STEP = 1.1
 const COST_RUNS = { min: 4, max: 32, halfLifeMs: 120_000 } as const
 const COST_MS_MIN = 0.05
@@ -51,6 +51,14 @@ export class Statement {
   /** The first runs pay for plans and empty caches, so they say nothing about later ones. */
   get isKnown(): boolean {
     return this.runs > COLD_ANSWERS
+  }
+
+  /** Implements `Costed`. A few runs count only as one, since a single stall would distort them. */
+  handleMeasured(nowMs: number, costMs: number, runs: number): void {
+    if (runs < COST_RUNS.min) return this.handleLocalRun(nowMs, costMs)
+    this.costMs = Math.max(COST_MS_MIN, costMs)
+    for (let run = 0; run < Math.min(runs, COST_RUNS.max); run++)
+      this.localRuns.add(nowMs / COST_RUNS.halfLifeMs, 1, COST_RUNS.max)
   }
 
   handleLocalRun(nowMs: number, runMs: number): void {
@@ -117,7 +125,7 @@ export class StatementTimes {
     const { runs, localRuns, costMs, usual } = statement
     const worthMs = ADDED_RATIO * forwardMs
     if (runs === 0) return this.#anyCostMs < MESSAGES_OF_TRANSACTION * worthMs
-    return localRuns.samplesAt(nowMs / COST_RUNS.halfLifeMs) < COST_RUNS.min
+    return localRuns.samplesAt(nowMs / COST_RUNS.halfLifeMs) < COST_RUNS.min - 1
       ? usual.mean < SHORT_READ_MS
       : costMs < worthMs
   }

@@ -1,18 +1,18 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import {
   FIRST_FORWARD_MS,
   HostCosts,
 } from '../../../../../../src/queries/routing/core/record/host-costs.ts'
 
 /** Returns a function that plays some seconds on one core, and gives the costs after them. */
-function open() {
+function open(statement = { handleMeasured: vi.fn() }) {
   const costs = new HostCosts()
   let nowMs = 0
   costs.handleReading(nowMs, { cpuPercent: 0, cores: 1, processCpuPercent: 0 })
   return (seconds: number, { forwarded = 0, local = 0, ms = 1, node = 1, host = 100 }) => {
     for (let second = 0; second < seconds; second++) {
       for (let read = 0; read < forwarded; read++) costs.handleForwarded()
-      for (let read = 0; read < local; read++) costs.handleLocal(ms, false)
+      for (let read = 0; read < local; read++) costs.handleLocal(statement, ms, false)
       costs.handleReading((nowMs += 1_000), { cpuPercent: host, cores: 1, processCpuPercent: node })
     }
     return costs
@@ -53,18 +53,26 @@ describe('the cost of answering', () => {
     ['reads that keep the server busy', { local: 1_000, node: 20 }, 0.8],
     ['a few reads beside a busy neighbour', { local: 20, node: 2 }, 1],
   ])('is what the host has used outside the node, in a second of %s', (_, second, costMs) => {
-    expect(open()(1, second).handleLocal(1, false)).toBeCloseTo(costMs)
+    const statement = { handleMeasured: vi.fn() }
+    open(statement)(1, second)
+    expect(statement.handleMeasured.mock.calls).toEqual([
+      [1_000, expect.closeTo(costMs), second.local],
+    ])
   })
 
   it.each([
     ['a calm second', { local: 20, host: 5 }],
     ['a second in which most reads have left', { local: 300, forwarded: 900 }],
-  ])('is not taken from a disturbed read after %s', (_, second) => {
-    expect(open()(1, second).handleLocal(5, false)).toBeUndefined()
+  ])('is not taken from disturbed reads in %s', (_, second) => {
+    const statement = { handleMeasured: vi.fn() }
+    expect(open(statement)(1, second).handleLocal(statement, 5, false)).toBeUndefined()
+    expect(statement.handleMeasured).not.toHaveBeenCalled()
   })
 
   it('is the time of an undisturbed read, without the time to wake up', () => {
     const costs = open()(1, { host: 5 })
-    expect([0.4, 1.6].map((ms) => costs.handleLocal(ms, true))).toEqual([0, 1])
+    expect(
+      [0.4, 1.6].map((ms) => costs.handleLocal({ handleMeasured: vi.fn() }, ms, true)),
+    ).toEqual([0, 1])
   })
 })
