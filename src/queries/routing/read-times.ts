@@ -21,6 +21,8 @@ const OUTLINE_CHARACTERS_MAX = 1_000
 const VALUES = /'[^']*'|\b\d[\d., ]*/g
 /** From this CPU use on, reads may be long because they wait for a core. */
 const BUSY_CPU_PERCENT = 50
+/** A node that waits this long for a CPU is starved, whatever the CPU use that it sees. */
+const STARVED_WAIT_MS = 1
 
 export interface ReadTimesDeps {
   readonly selfPeerId: string
@@ -120,7 +122,8 @@ export class ReadTimes {
     const [record, outline] = [this.recordOf(database), outlineOf(sql)]
     if (!isRead) return record.statements.handleOther(outline)
     const [distanceMs, isLocal] = [copy.roundTripMs ?? 0, peerId === selfPeerId]
-    const isStarved = (monitor.strain.peakPercent ?? 0) >= STARVED_CPU_PERCENT
+    const { peakPercent, waitMs } = monitor.strain
+    const isStarved = (peakPercent ?? 0) >= STARVED_CPU_PERCENT || waitMs >= STARVED_WAIT_MS
     if (!isLocal) this.costs.handleForwarded()
     // Statements that run at once share the cores. A quota of less than a core lets a single short
     // statement run at full speed.

@@ -87,10 +87,10 @@ export class HostCosts {
     } else if (nowMs - this.#measuredAtMs > HOLDS_MS) this.#figuresMs = [FIRST_FORWARD_MS]
     this.forwardMs = Math.min(...this.#figuresMs)
 
-    // While most reads leave, the few local ones mostly wait for the node.
-    this.#isMeasuring =
-      local > forwarded && (local >= READS_MIN || cpuPercent >= STARVED_CPU_PERCENT)
     const othersMs = Math.max(0, (elapsedMs * cores * cpuPercent) / 100 - nodeMs)
+    const isFilledByOthers = cpuPercent >= STARVED_CPU_PERCENT && othersMs > nodeMs
+    // While most reads leave, the few local ones mostly wait for the node.
+    this.#isMeasuring = local > forwarded && (local >= READS_MIN || isFilledByOthers)
     const cpuRatio = othersMs < localMs ? othersMs / localMs : 1
     if (this.#isMeasuring)
       for (const [statement, { ms, count }] of this.#runs)

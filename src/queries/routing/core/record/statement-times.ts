@@ -20,6 +20,8 @@ const LATE_RUNS = 128
 const COST_STEP = 1.1
 const COST_RUNS = { min: 4, max: 32, halfLifeMs: 120_000 } as const
 const COST_MS_MIN = 0.05
+/** A statement that usually takes longer is not kept at an overloaded copy to learn its cost. */
+const WORTH_TRYING_MS = 10
 /** The node also relays a read that stays, so a move adds only this part of its cost. */
 const ADDED_RATIO = 2 / 3
 /**
@@ -126,7 +128,7 @@ export class StatementTimes {
     const worthMs = ADDED_RATIO * forwardMs
     if (runs === 0) return this.#anyCostMs < MESSAGES_OF_TRANSACTION * worthMs
     return localRuns.samplesAt(nowMs / COST_RUNS.halfLifeMs) < COST_RUNS.min - 1
-      ? usual.mean < SHORT_READ_MS
+      ? usual.mean < WORTH_TRYING_MS
       : costMs < worthMs
   }
 
