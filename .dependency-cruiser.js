@@ -56,6 +56,13 @@ export default {
       to: { path: '^src/postgres-relay/' },
     },
     {
+      name: 'permits-have-two-sources',
+      comment: 'Ask the gate for a permit, or add the case to exemptions.ts.',
+      severity: 'error',
+      from: { pathNot: '^src/databases/copies/(gate|exemptions)[.]ts$' },
+      to: { path: '^src/databases/copies/permit[.]ts$' },
+    },
+    {
       name: 'core-is-pure',
       comment: 'A core/ folder imports only pure code: no driver, no library, nothing of Node.js.',
       severity: 'error',

@@ -46,6 +46,8 @@ export interface EngineRequest {
   readonly reader?: ClientRights | undefined
   /** The same object for all queries of one client's connection. Absent: a client of its own. */
   readonly client?: object | undefined
+  /** Whether a replica may answer a read of something that is not replicated. Absent: it may. */
+  readonly acceptsReplica?: ((what: 'sequence' | 'foreign-table') => boolean) | undefined
   /** The node itself wrote the statement, which may use the tables of the mesh. */
   readonly isOwn?: boolean
 }

@@ -5,7 +5,8 @@
  */
 import { MeshError } from '../base/errors.ts'
 import { waitAtMost } from '../base/time/clock.ts'
-import { exempt, type Permit } from '../databases/copies/gate.ts'
+import { exemptionOf, permitAtPrimary, permitForBatch, type Batch, type Block } from '../databases/copies/exemptions.ts'
+import type { Permit } from '../databases/copies/gate.ts'
 import { cancelledError } from '../engines/engine-errors.ts'
 import type { ServerLink } from '../engines/postgres/links/server-link.ts'
 import type { StatementKind } from '../engines/postgres/statements/statement-kinds.ts'
@@ -15,7 +16,6 @@ import { isolationQuestion, isReadCommittedOn, READ_COMMITTED } from './blocks/d
 import { TIME_CHANGED } from './blocks/kept-time.ts'
 import { PortalRest, unnamedPortalUses } from './blocks/unnamed-portal.ts'
 import type { Exchange } from './exchange.ts'
-import { exemptionOf } from './exemptions.ts'
 import { isCancellable } from './failures/cancelled-batch.ts'
 import {
   BEGUN_ON_WORKER,
@@ -79,11 +79,7 @@ export class Attempt {
   }
 
   get permit(): Permit | null {
-    const checked = this.#checked
-    if (checked !== null) return checked
-    const why = this.#exemption
-    if (why === null || why === 'if-read-committed') return null
-    return exempt(this.#exchange.routes.consistency.peerId, why)
+    return this.#checked ?? permitForBatch(this.#exchange.routes.consistency.peerId, ...this.#batchInBlock)
   }
 
   /** A session looks at its replica before a setting, and before a block unless it is warm. */
@@ -98,9 +94,8 @@ export class Attempt {
     const { backend, routes, translator } = this.#exchange
     if (this.#issued?.link === backend.link) return this.#issued.permit
     // The server itself has said that it is no standby, and a transaction stays where it began.
-    if (!backend.isOnReplica && !this.beginsTransaction && !translator.isIdle)
-      return exempt(routes.consistency.peerId, 'primary')
-    return this.#keep(routes.consistency.permit(), backend.link)
+    const isAtPrimary = !backend.isOnReplica && !this.beginsTransaction && !translator.isIdle
+    return permitAtPrimary(routes.consistency.peerId, isAtPrimary) ?? this.#keep(routes.consistency.permit(), backend.link)
   }
 
   #keep(permit: Permit | null, link: ServerLink | null): Permit | null {
@@ -108,20 +103,20 @@ export class Attempt {
     return permit
   }
 
-  get #exemption(): ReturnType<typeof exemptionOf> {
+  get #batchInBlock(): [Batch, Block] {
     const { translator, backend, current } = this.#exchange
     const batch = this.request.withMessages(this.#exchange.portionOf(this.request.messages))
     const { snapshots } = backend.block
     // A block that may write is at a replica only with READ COMMITTED.
     const isKnown = this.#isReadCommitted || current.transaction.movable === 'may-write'
-    return exemptionOf(
-      { named: batch.kindsOf(batch.texts.named), run: batch.runKinds },
+    return [
+      { named: batch.wholeKinds, run: batch.runKinds },
       {
         isOpen: !translator.isIdle,
         hasSnapshot: snapshots === 'none' && translator.isInTransaction && translator.isQuiet,
         isReadCommitted: isKnown && snapshots === 'each',
       },
-    )
+    ]
   }
 
   /** Whether `prepare` would have nothing to do. */
@@ -248,7 +243,7 @@ export class Attempt {
     const [{ consistency, statements }, { link }] = [routes, backend]
     const batch = this.request.firstBatch
     if (batch.kindsOf(batch.texts.named) === null) await statements.find(batch.texts.named)
-    if (this.#exemption === 'if-read-committed') await this.#askIsolation()
+    if (exemptionOf(...this.#batchInBlock) === 'if-read-committed') await this.#askIsolation()
     if (backend.link !== link || this.permit !== null) return true
     const canMove =
       translator.isInTransaction && translator.isQuiet && this.#canMove(batch.runKinds)
@@ -365,7 +360,7 @@ export class Attempt {
 
   /** Whether the request reads nothing, and begins no block that would. */
   get #fitsStaleCopy(): boolean {
-    const { kinds } = this.request
+    const kinds = this.request.wholeKinds
     return kinds?.every(({ shows, step }) => shows !== undefined && step !== 'begin') === true
   }
 

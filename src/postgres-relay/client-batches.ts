@@ -140,6 +140,8 @@ export interface MessageTexts {
   readonly named: readonly string[] | null
   /** SQL that the messages run, in order; null if some of it is unknown. */
   readonly run: readonly string[] | null
+  /** Whether they bind a statement whose text the node does not have. */
+  readonly bindsUnknown?: true
 }
 
 /** The text of the commonest batches: one query, or one run of a new statement without a name. */
@@ -170,6 +172,7 @@ export function textsIn(
   const parsed = new Map<string, string>()
   const lookedUp = new Set<string>()
   const portals = new Map<string, string | undefined>()
+  let bindsUnknown = false
   for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
     const type = messages[at]
     const body = at + MESSAGE_HEAD_BYTES
@@ -193,9 +196,10 @@ export function textsIn(
       // The text is empty if the session had too many statements to save it.
       portals.set(textAt(messages, body), sql === '' ? undefined : sql)
       if (sql !== undefined) named.add(sql)
+      bindsUnknown ||= sql === undefined || sql === ''
     }
   }
-  return { named: [...named], run: run.every((sql) => sql !== undefined) ? run : null }
+  return { named: [...named], run: run.every((sql) => sql !== undefined) ? run : null, ...(bindsUnknown && { bindsUnknown }) }
 }
 
 /** Returns the batches up to and with the first that binds a matching named statement. */

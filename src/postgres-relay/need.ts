@@ -22,6 +22,7 @@ import type { Translator } from './translation/translator.ts'
 export interface Situation {
   readonly routes: Pick<
     Routes,
+    | 'acceptsReplica'
     | 'blockObstacle'
     | 'expectsPrimary'
     | 'standsForPrimary'
@@ -106,14 +107,22 @@ export function fitsAnyCopy(sql: string, messages: Buffer, kinds: Kinds, at: Sit
   return !isBound && !(records.wasLong(sql) && records.isLong(sql, valuesIn(messages)))
 }
 
-/** A session that cannot write anyway loses nothing by a pin at its replica. */
-function withLocalPins(kinds: Kinds, { routes }: Situation): Kinds {
-  if (kinds?.some(({ onlyPins }) => onlyPins) !== true || !routes.isWithoutPrimary()) return kinds
-  return kinds.map((kind) => (kind.onlyPins === true ? { ...kind, server: 'any' } : kind))
+/**
+ * Lets statements stay at a replica that would otherwise go to the primary. A session that cannot
+ * write anyway loses nothing by a pin there, and a hint may ask for the replica's own sequences and
+ * foreign tables.
+ */
+function withReplicaAccepted(kinds: Kinds, { routes }: Situation): Kinds {
+  const mayStay = ({ onlyPins, unreplicated }: StatementKind): boolean =>
+    onlyPins === true
+      ? routes.isWithoutPrimary()
+      : unreplicated !== undefined && routes.acceptsReplica(unreplicated)
+  if (kinds?.some(mayStay) !== true) return kinds
+  return kinds.map((kind) => (mayStay(kind) ? { ...kind, server: 'any' } : kind))
 }
 
 function needOfStatements(request: Request, at: Situation): Verdict {
-  const [{ messages }, kinds] = [request, withLocalPins(request.kinds, at)]
+  const [{ messages }, kinds] = [request, withReplicaAccepted(request.kinds, at)]
   const { isReadOnly, staysAtPrimary } = at.traits
   // A read-only user writes nothing, whatever the kind of transaction or the error in the text.
   const relevant = isReadOnly ? (kinds ?? []).filter(({ step }) => step === null) : kinds
@@ -219,7 +228,7 @@ function needAtChosenReplica({ messages, kinds }: Request, at: Situation): Need 
     (server === 'primary' && effect !== 'write') ||
     (expectsPrimary && server !== 'any')
   const needsPrimary =
-    withLocalPins(kinds, at)?.some(differs) === true ||
+    withReplicaAccepted(kinds, at)?.some(differs) === true ||
     (!at.traits.isReadOnly && leavesBatchOpen(messages)) ||
     (leavesForSettings(kinds, at) && movesUnnoticed(at))
   return needsPrimary ? 'write' : at.backend.need

@@ -3,7 +3,8 @@
  * is the driver of core/session.ts: it does the work of each state, and asks for the next.
  */
 import { background, guarded } from '../base/background.ts'
-import { exempt, type Permit } from '../databases/copies/gate.ts'
+import { permitToFail } from '../databases/copies/exemptions.ts'
+import type { Permit } from '../databases/copies/gate.ts'
 import { cancelledError } from '../engines/engine-errors.ts'
 import type { Activity, ClientSession } from '../postgres-protocol/session.ts'
 import { UNEXPECTED } from '../postgres-protocol/unexpected.ts'
@@ -381,7 +382,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     exchange.runs.handleParse(batch.texts.run?.[0] ?? '')
     this.#finish(batch)
     const failing = batch.withMessages(failingBatch(batch.messages), { wishes: batch.terms.wishes })
-    exchange.send(failing, exempt(exchange.routes.consistency.peerId, 'reads-nothing'))
+    exchange.send(failing, permitToFail(exchange.routes.consistency.peerId))
   }
 
   /** Fails a batch that no server has got. */

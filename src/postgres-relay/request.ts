@@ -70,6 +70,13 @@ export class Request {
     return this.#classes?.kinds ?? null
   }
 
+  /** The statements that it names; null if a text is unknown, or has no statement. */
+  get wholeKinds(): Kinds {
+    const { named, bindsUnknown } = this.texts
+    const isEmpty = (sql: string): boolean => this.kindsOf([sql])?.length === 0
+    return bindsUnknown === true || named?.some(isEmpty) === true ? null : this.kindsOf(named)
+  }
+
   /** The statements that it runs, in order. */
   get runKinds(): Kinds {
     return this.kindsOf(this.texts.run)

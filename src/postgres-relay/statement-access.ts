@@ -164,7 +164,8 @@ function showingNow(kind: StatementKind): StatementKind {
 
 function refused(kind: StatementKind): StatementKind {
   const isRead = kind.effect === 'read' || kind.server === 'own'
-  return isRead ? { ...kind, server: 'primary', isRefused: true } : kind
+  const { unreplicated: _, ...rest } = kind
+  return isRead ? { ...rest, server: 'primary', isRefused: true } : kind
 }
 
 /** Adds to a statement's kind what only its text shows. */

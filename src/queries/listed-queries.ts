@@ -7,8 +7,10 @@ import { notStarted, MeshError } from '../base/errors.ts'
 import type { Databases } from '../databases/databases.ts'
 import { awaitWrite } from '../databases/local/await-write.ts'
 import type { QueryEngine } from '../engines/engine.ts'
+import { acceptsReplica } from '../engines/postgres/statements/unreplicated.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
+import { readHints } from '../sql/hints.ts'
 import type { AdmissionDriver } from './admission/admission-driver.ts'
 import { executeAdmitted } from './admission/admitted-run.ts'
 import { runLocally, type LocalRunDeps } from './placement/local-run.ts'
@@ -59,7 +61,7 @@ export class ListedQueries {
       ...context,
       position,
       execute: () =>
-        executeAdmitted({ ...this.#deps, ...server }, engine, { ...request, ...context }),
+        executeAdmitted({ ...this.#deps, ...server }, engine, { ...request, ...context, acceptsReplica: (what) => acceptsReplica(what, readHints(request.sql, request.hints), this.#deps.databases.get(database).hasWriter()) }),
       release: () => undefined,
     })
   }

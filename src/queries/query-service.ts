@@ -2,6 +2,7 @@
  * Handles every query that reaches this node, from clients and from peers: relays it, hands it to
  * the transactions, or classifies and places it. Relayed results are passed on undecoded.
  */
+import { acceptsReplica } from '../engines/postgres/statements/unreplicated.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
 import { shownLevel } from '../databases/copies/read-positions.ts'
 import type { EngineUses } from '../databases/local/uses.ts'
@@ -434,6 +435,7 @@ export class QueryService {
         watch,
         reader,
         client,
+        acceptsReplica: (what) => acceptsReplica(what, hints, this.#deps.databases.get(database).hasWriter()),
       })
     noteWrite()
     this.#countRunning(1)

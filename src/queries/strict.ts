@@ -4,6 +4,7 @@
  */
 import { MeshError, notStarted } from '../base/errors.ts'
 import type { QueryEngine } from '../engines/engine.ts'
+import { NOT_REPLICATED } from '../engines/postgres/statements/unreplicated.ts'
 import { doubtError } from '../query-protocol/core/warnings.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { RouteHints } from '../sql/hints.ts'
@@ -11,7 +12,7 @@ import { OLDER_ROWS } from '../query-protocol/core/older-rows.ts'
 import { SCHEMA_CHANGE } from '../query-protocol/core/schema-warning.ts'
 
 /** The kinds of warnings that are no doubts about data files. */
-const ACCEPTED_KINDS: readonly string[] = [OLDER_ROWS.kind, SCHEMA_CHANGE]
+const ACCEPTED_KINDS: readonly string[] = [OLDER_ROWS.kind, NOT_REPLICATED.kind, SCHEMA_CHANGE]
 
 type StrictEngine = Pick<QueryEngine, 'isStrict'> | undefined
 

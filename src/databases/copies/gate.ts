@@ -1,98 +1,32 @@
 /**
- * The gate in front of all copies of a database. A statement is sent only with a permit, and only
- * this file can make one. Routes choose a copy, so a route that is out of date costs a read some
- * time, but never its answer.
+ * The gate in front of all copies of a database. A statement is sent only with a permit, which
+ * this file gives after a check, and exemptions.ts without one. Routes choose a copy, so a route
+ * that is out of date costs a read some time, but never its answer.
  */
 import { background } from '../../base/background.ts'
 import { assert } from '../../base/core/assert.ts'
 import type { ReadLevel } from '../../base/core/consistency.ts'
 import { pause, type Clock } from '../../base/time/clock.ts'
 import type { Finish } from '../../base/time/shared-question.ts'
-import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
+import { isSameTimeline } from '../../query-protocol/core/position.ts'
 import { CopyAges } from './copy-ages.ts'
 import type { Copy } from './copy.ts'
+import { permitAtPrimary } from './exemptions.ts'
+import { Permit, type Demand } from './permit.ts'
 import type { ReadPositions } from './read-positions.ts'
 import type { ReplicaProgress } from './replica-progress.ts'
 import type { SilentReplicas } from './silent-replicas.ts'
+
+export type { Demand, Permit }
 
 /** Longest wait of a read that cannot leave its replica, and the pause between two checks. */
 const CATCH_UP_MS = 10_000
 const CATCH_UP_POLL_MS = 50
 
-/** The commits that a read must see at one copy. */
-export interface Demand {
-  readonly peerId: string
-  readonly level: ReadLevel
-  /** It must also see all commits that are older than this. */
-  readonly maxStalenessMs: number | null
-  /** It must also see this position, whatever its level. Empty for none. */
-  readonly after: string
-}
-
 /** A demand of a session, with what holds for it until the database's next epoch. */
 export interface StandingDemand extends Demand {
   /** Whether each read has to wait for the primary's position. */
   readonly asksPrimary: boolean
-}
-
-/**
- * Why a statement may go to a copy unchecked:
- *
- * - `primary`: the copy takes the writes, or none can be behind it.
- * - `reads-nothing`: the statement is on the short list of those that show no data.
- * - `same-snapshot`: its transaction reads one snapshot, which was taken with a permit.
- * - `forwarded`: the node at which it entered had the permit, and has sent the position along.
- */
-export type Exemption = 'primary' | 'reads-nothing' | 'same-snapshot' | 'forwarded'
-
-/** The facts on which the gate has given a permit. */
-interface Checks {
-  readonly demand: Demand
-  /** The position that the level required. Empty if it required none. */
-  readonly required: string
-  /** The copy lacked no commit older than this. Null without a limit on staleness. */
-  readonly ageMs: number | null
-  readonly epoch: number
-}
-
-/** Lets one request go to one copy. It is asked for after that request has arrived. */
-class Permit {
-  readonly #peerId: string
-  readonly basis: Checks | Exemption
-
-  constructor(peerId: string, basis: Checks | Exemption) {
-    this.#peerId = peerId
-    this.basis = basis
-  }
-
-  isFor(peerId: string): boolean {
-    return this.#peerId === peerId
-  }
-
-  /** The position that covers all that the read must see. Empty if the copy may answer as it is. */
-  get position(): string {
-    const { basis } = this
-    return typeof basis === 'string' ? '' : laterPosition(basis.required, basis.demand.after)
-  }
-
-  /** Whether the level requires a position, besides the one that the read has brought. */
-  get requiresPosition(): boolean {
-    return typeof this.basis !== 'string' && this.basis.required !== ''
-  }
-
-  /** Whether it was issued for this very demand. */
-  meets({ peerId, level, maxStalenessMs, after }: Demand): boolean {
-    if (typeof this.basis === 'string' || !this.isFor(peerId)) return false
-    const { demand } = this.basis
-    return (
-      demand.level === level && demand.maxStalenessMs === maxStalenessMs && demand.after === after
-    )
-  }
-}
-export type { Permit }
-
-export function exempt(peerId: string, why: Exemption): Permit {
-  return new Permit(peerId, why)
 }
 
 /** Each place that sends a statement to a copy calls this first. */
@@ -182,7 +116,8 @@ export class Gate {
         if (permit !== null) return permit
       }
       // The copy may have been promoted meanwhile.
-      if (copyAt(peerId)?.isPrimary === true) return exempt(peerId, 'primary')
+      const ofPrimary = permitAtPrimary(peerId, copyAt(peerId)?.isPrimary === true)
+      if (ofPrimary !== null) return ofPrimary
       if (clock.nowMs() + CATCH_UP_POLL_MS >= untilMs) break
       await pause(clock, CATCH_UP_POLL_MS, signal)
     }

@@ -44,7 +44,7 @@ import {
 } from './server-error.ts'
 import { ServerPositions } from './server-positions.ts'
 import type { ServerWatch } from './server-watch.ts'
-import { StatementClassifier } from './statements/classifier.ts'
+import { checkFitsReplica, StatementClassifier } from './statements/classifier.ts'
 import type { CodeEpoch } from './statements/code-catalog.ts'
 import { shareParser } from './statements/shared-parsers.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
@@ -412,8 +412,7 @@ export class Engine implements PostgresEngine {
     const inspection = await this.#classifier.inspect(request.sql)
     const { access } = inspection
     this.#checkServing(access)
-    if (inspection.asksPrimary === true && this.role !== 'primary')
-      throw primaryReadError(request.isReadOnly === true ? 'read-only client' : 'client')
+    if (this.role !== 'primary') checkFitsReplica(inspection, request)
     if (request.isReadOnly === true) {
       await this.#classifier.checkHarmless(request.sql)
       return await (this.#reader?.reads ?? this.#reads).execute(request)

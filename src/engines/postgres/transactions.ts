@@ -6,6 +6,7 @@ import { anySignal } from '../../base/any-signal.ts'
 import type { MeshError } from '../../base/errors.ts'
 import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
+import { NOT_REPLICATED } from './statements/unreplicated.ts'
 import type { ClientPool } from './pool/client-pool.ts'
 import type { PooledConnection } from './pool/pooled-connection.ts'
 import { PostgresTransaction } from './connections/engine-transaction.ts'
@@ -175,7 +176,9 @@ export class Transactions {
       return run.end()
     }
     try {
-      return await this.#deps.results.ofStatement(run, request, inspection, { finish, fail })
+      const result = await this.#deps.results.ofStatement(run, request, inspection, { finish, fail })
+      if (inspection.unreplicated === undefined || this.#deps.isPrimary()) return result
+      return { ...result, warnings: [NOT_REPLICATED, ...(result.warnings ?? [])] }
     } catch (error) {
       throw await fail(error)
     }

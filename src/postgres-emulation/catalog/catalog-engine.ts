@@ -42,6 +42,9 @@ const IN_TEMPORARY_SCHEMA = new RegExp(`"schema_name":"(${TEMPORARY_PATTERN})"`)
 const MEMORY_BYTES_MAX = 128 * 2 ** 20
 const CONCURRENT_QUERIES_MAX = 4
 
+/** Runs a query with the consistency that a session has chosen. */
+export type Reader = (query: string) => Promise<ListedObjects>
+
 interface Listing {
   readonly rows: ListedObjects
   readonly atMs: number
@@ -99,17 +102,18 @@ export class CatalogEngine {
   }
 
   /**
-   * @param own the objects as the session's transaction sees them; null for the committed ones
+   * @param own the objects as the session's transaction sees them, or else the session's reader of
+   * the committed ones; null if the node's default consistency will do
    * @throws MeshError
    */
   async query(
     { sql, nameLists = [] }: StatementPlan,
     parameters: readonly QueryValue[],
     signal: AbortSignal,
-    own: ListedObjects | null,
+    own: ListedObjects | Reader | null,
     path: readonly string[],
   ): Promise<QueryResponse> {
-    const objects = own ?? (await this.#current(objectsQuery(), true))
+    const objects = own === null || typeof own === 'function' ? await this.#current(objectsQuery(), true, own) : own
     const started = this.#turn.then(async () => {
       await this.#show(objects, path)
       await this.#follow(path)
@@ -145,8 +149,8 @@ export class CatalogEngine {
   }
 
   /** Lists objects as they are defined now. Sizes and the values of sequences may be old. */
-  async definitions(query: string): Promise<ListedObjects> {
-    return await this.#current(query, false)
+  async definitions(query: string, reader: Reader | null = null): Promise<ListedObjects> {
+    return await this.#current(query, false, reader)
   }
 
   /** Records that a client has changed tables. */
@@ -161,17 +165,17 @@ export class CatalogEngine {
   }
 
   /** Asks for the version first, so that a list is never older than the version it is kept by. */
-  async #current(query: string, isForClient: boolean): Promise<ListedObjects> {
+  async #current(query: string, isForClient: boolean, reader: Reader | null): Promise<ListedObjects> {
     const [atMs, changes] = [this.#inspection.clock.nowMs(), this.#changes]
     const known = this.#listings.get(query)
     const isRecent = known !== undefined && atMs - known.atMs <= CACHED_MS
     if (isRecent && known.schemaVersion === '')
-      return isForClient ? known.rows : await this.#list(query)
-    const [schemaVersion = '', dataVersion = ''] = (await this.#list(SCHEMA_VERSION_QUERY))[0] ?? []
+      return isForClient && reader === null ? known.rows : await this.#list(query, reader)
+    const [schemaVersion = '', dataVersion = ''] = (await this.#list(SCHEMA_VERSION_QUERY, reader))[0] ?? []
     const hasSizes = !isForClient || isRecent || known?.dataVersion === dataVersion
     if (schemaVersion !== '' && known?.schemaVersion === schemaVersion && hasSizes)
       return known.rows
-    const rows = await this.#list(query)
+    const rows = await this.#list(query, reader)
     if (changes === this.#changes)
       this.#listings.set(query, { rows, atMs, schemaVersion, dataVersion })
     return rows
@@ -222,9 +226,10 @@ export class CatalogEngine {
   }
 
   /** Lists the database's objects; empty for an engine without DuckDB's `duckdb_…()` functions. */
-  async #list(query: string): Promise<ListedObjects> {
+  async #list(query: string, reader: Reader | null = null): Promise<ListedObjects> {
     const request = { ...toRequest(query, { database: this.#database }), isOfNode: true } as const
     try {
+      if (reader !== null) return await reader(query)
       return await textRows(await this.#inspection.query(request, new AbortController().signal))
     } catch (error) {
       if (!(error instanceof MeshError) || error.code !== 'ERR_SQL') throw error

@@ -9,7 +9,7 @@ import { MeshError } from '../../base/errors.ts'
 import type { EmulationInspection } from '../inspection.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { RowColumn } from '../../postgres-protocol/wire/server-messages.ts'
-import { CatalogEngine } from './catalog-engine.ts'
+import { CatalogEngine, type Reader } from './catalog-engine.ts'
 import { declaredType } from './declared-objects.ts'
 import {
   type EngineObjects,
@@ -96,7 +96,7 @@ class SessionCatalog implements Catalog {
 
   async objects(query: string): Promise<EngineObjects> {
     const own = this.#deps.session.readOwn?.(query)
-    return readObjects(await (own ?? this.#ask((engine) => engine.definitions(query))))
+    return readObjects(await (own ?? this.#ask((engine) => engine.definitions(query, this.#readerFor('')))))
   }
 
   async changedTable(sql: string, withOthers: boolean): Promise<ChangedTable | null> {
@@ -130,11 +130,16 @@ class SessionCatalog implements Catalog {
     plan: StatementPlan,
     parameters: readonly QueryValue[],
     signal: AbortSignal,
+    hinted = '',
   ): Promise<QueryResponse> {
     const own = await this.#deps.session.readOwn?.(objectsQuery())
     return await this.#ask((engine) =>
-      engine.query(plan, parameters, signal, own ?? null, searchPathOf(this.#deps.session)),
+      engine.query(plan, parameters, signal, own ?? this.#readerFor(hinted), searchPathOf(this.#deps.session)),
     )
+  }
+
+  #readerFor(sql: string): Reader | null {
+    return this.#deps.session.readerFor?.(sql) ?? null
   }
 
   /** Asks the catalogue's engine. Drops it if the database is unknown: clients may name any. */

@@ -44,6 +44,10 @@ export interface CatalogSession {
   setting?(name: string): string | undefined
   /** Runs a query as the session if it sees tables that others do not; otherwise null. */
   readOwn?(sql: string): Promise<ListedObjects> | null
+  /**
+   * Returns a reader with the session's consistency, if the session or the statement has chosen one.
+   */
+  readerFor?(sql: string): ((query: string) => Promise<ListedObjects>) | null
   /** The schema of the session's temporary tables, if it has created any. */
   temporarySchema?(): string | undefined
 }
@@ -84,5 +88,6 @@ export interface Catalog {
     plan: StatementPlan,
     parameters: readonly QueryValue[],
     signal: AbortSignal,
+    hinted?: string,
   ): Promise<QueryResponse>
 }

@@ -11,6 +11,7 @@ import type { Database } from '../../databases/database.ts'
 import type { Access } from '../../engines/engine.ts'
 import type { LinkReceiver, ServerLink } from '../../engines/postgres/links/server-link.ts'
 import { CODE_QUERY } from '../../engines/postgres/statements/stored-code.ts'
+import { acceptsReplica, type Unreplicated } from '../../engines/postgres/statements/unreplicated.ts'
 import type { WorkerStatements } from '../../engines/postgres/statements/worker-statements.ts'
 import { routeNotice } from '../../postgres-protocol/settings/mesh-settings.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
@@ -226,6 +227,10 @@ export class Routes {
     const { inspection, database } = this.#deps
     if (!this.owner.hasWriter()) return true
     return this.#hints.localOnly === true && inspection.engineOf(database)?.role === 'replica'
+  }
+
+  acceptsReplica(what: Unreplicated): boolean {
+    return acceptsReplica(what, this.#hints, this.owner.hasWriter())
   }
 
   /** Judges what the workers of a Citus cluster may run; null if there are none. */

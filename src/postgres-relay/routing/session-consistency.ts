@@ -7,9 +7,9 @@ import { background } from '../../base/background.ts'
 import { DEFAULT_CONSISTENCY, type ReadLevel } from '../../base/core/consistency.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { ClientRecord } from '../../databases/copies/client-record.ts'
+import { permitAtPrimary } from '../../databases/copies/exemptions.ts'
 import {
   assertPermit,
-  exempt,
   type Demand,
   type Patience,
   type Permit,
@@ -110,7 +110,7 @@ export class SessionConsistency {
     return (this.#known = {
       owner,
       epoch: owner.epoch,
-      ofPrimary: isPrimary ? exempt(peerId, 'primary') : null,
+      ofPrimary: permitAtPrimary(peerId, isPrimary),
       level: access === 'read' && isForData ? owner.consistencyOf(hints) : null,
       recordsReads: !isPrimary && owner.recordsReads,
     })

@@ -42,6 +42,7 @@ export interface AdmittedRequest extends Pick<
   readonly watch?: QueryWatch | undefined
   readonly reader?: EngineRequest['reader']
   readonly client?: EngineRequest['client']
+  readonly acceptsReplica?: EngineRequest['acceptsReplica']
 }
 
 /** An engine, or one of its transactions. */
@@ -75,6 +76,7 @@ export async function executeAdmitted(
       isReadOnly,
       reader,
       client,
+      acceptsReplica: request.acceptsReplica,
       isWrite: request.access === 'write',
       wantsPosition: after !== undefined && transaction === undefined,
       timeoutMs: Math.max(1, deadlineMs - deps.clock.nowMs()),

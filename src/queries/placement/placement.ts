@@ -4,7 +4,8 @@
  */
 import { anySignal } from '../../base/any-signal.ts'
 import { MeshError } from '../../base/errors.ts'
-import { assertPermit, exempt, type Permit } from '../../databases/copies/gate.ts'
+import { permitAtPrimary, permitIfForwarded } from '../../databases/copies/exemptions.ts'
+import { assertPermit, type Permit } from '../../databases/copies/gate.ts'
 import type { Database } from '../../databases/database.ts'
 import { mayCommit } from '../../query-protocol/write-outcome.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
@@ -350,7 +351,7 @@ export class Placement {
       hints.consistency === 'strong' && isHere && database.local?.engine.kind === 'duckdb'
     const isOrdered = !isForwarded || isUnchecked
     const reader = isOrdered ? this.readerOf(database, request, hints) : null
-    const run = (sent: QueryRequest, permit: Permit): Promise<QueryResponse> => {
+    const run = (sent: QueryRequest, permit: Permit | null): Promise<QueryResponse> => {
       assertPermit(permit, peerId)
       const isPlain = !isOrdered || (isHere && reader === null)
       return isPlain ? send(sent) : inOrder(visit, reader, () => send(sent))
@@ -363,11 +364,11 @@ export class Placement {
     if (!isOrdered)
       return checksAge
         ? withPermit({ ...read, consistency: 'eventual' }, request, signal, run)
-        : run(request, exempt(peerId, 'forwarded'))
+        : run(request, permitIfForwarded(peerId, request))
     if (consistency !== 'strong' || !database.isSourceAt(peerId))
       return withPermit(read, request, signal, run)
     if (isHere) return atPrimary(visit, request, signal, send)
     const strong = { ...request, hints: { ...request.hints, consistency: 'strong' } } as const
-    return run(strong, exempt(peerId, 'primary'))
+    return run(strong, permitAtPrimary(peerId, database.isSourceAt(peerId)))
   }
 }

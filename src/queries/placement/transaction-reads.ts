@@ -2,7 +2,8 @@
  * Holds the statements of a read-only transaction to its consistency. Each one may see newer
  * commits, but cannot leave the copy where the transaction began, so it waits there for its permit.
  */
-import { assertPermit, exempt, type Permit } from '../../databases/copies/gate.ts'
+import { KEEPS_SNAPSHOT, permitInTransaction } from '../../databases/copies/exemptions.ts'
+import { assertPermit, type Permit } from '../../databases/copies/gate.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { withoutComments } from '../../sql/statements.ts'
@@ -17,8 +18,6 @@ import {
 } from './consistent-reads.ts'
 import { ANSWER_MS } from './waits.ts'
 
-/** The statement with which clients set a level that has one snapshot for the transaction. */
-const KEEPS_SNAPSHOT = /^SET TRANSACTION ISOLATION LEVEL (?:REPEATABLE READ|SERIALIZABLE)$/i
 /** Statements that surely take a snapshot. Any other may change the isolation again. */
 const TAKES_SNAPSHOT = /^\s*(?:SELECT|WITH|TABLE|VALUES)\b/i
 
@@ -38,9 +37,7 @@ export class TransactionReads {
   /** Returns the permit for a statement. @throws MeshError ERR_TOO_STALE, from the promise */
   admit({ sql, timeoutMs }: QueryRequest, signal: AbortSignal): Permit | Promise<Permit> {
     const { database, peerId } = this.#read
-    if (this.#snapshots === 'none') return exempt(peerId, 'same-snapshot')
-    if (KEEPS_SNAPSHOT.test(sql)) return exempt(peerId, 'reads-nothing')
-    const permit = database.reads.gate.atOnce(demandOf(this.#read))
+    const permit = permitInTransaction(peerId, sql, this.#snapshots === 'none') ?? database.reads.gate.atOnce(demandOf(this.#read))
     return permit ?? this.#wait(timeoutMs - ANSWER_MS, signal)
   }
 

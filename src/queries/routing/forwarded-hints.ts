@@ -25,6 +25,8 @@ export function forPeer(request: QueryRequest, hints: RouteHints): QueryRequest 
     hints: {
       ...others,
       ...(!isWrite && strict !== undefined && { strict }),
+      // The peer must know that the client has chosen it, for a read of a foreign table.
+      ...(labels !== null && !others.localOnly && { preferRemote: true }),
       labels: null,
       consistency: null,
     },

@@ -6,10 +6,11 @@ import { MeshError } from '../../../base/errors.ts'
 import { forbidden } from '../../../query-protocol/core/client-rights.ts'
 import { dependsOnStringSetting } from '../../../sql/lexer.ts'
 import { type Shape, shapeOf } from '../../../sql/postgres-shape.ts'
-import type { Access, UnlessSilent } from '../../engine.ts'
+import { primaryReadError } from '../../engine-errors.ts'
+import type { Access, EngineRequest, UnlessSilent } from '../../engine.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
-import { CodeCatalog, type CodeEpoch, type CodeQuery, dependsOnCode } from './code-catalog.ts'
+import { CodeCatalog, type CodeEpoch, type CodeQuery, dependsOnCode, unreplicatedIn } from './code-catalog.ts'
 import { Effect, stateShownBy } from './code-map.ts'
 import { namesIn } from './code-text.ts'
 import { monitorsServer } from './server-objects.ts'
@@ -22,6 +23,7 @@ import { type StatementTraits, traitsOf } from './statement-traits.ts'
 import { SharedQuestion } from '../../../base/time/shared-question.ts'
 import { systemClock } from '../../../base/time/system-clock.ts'
 import { VERSION_QUERY } from './stored-code.ts'
+import type { Unreplicated } from './unreplicated.ts'
 
 const MISJUDGED_MAX = 256
 const MISJUDGED_CHARACTERS_MAX = 32 << 20
@@ -41,6 +43,8 @@ export interface Inspection {
   readonly facts: StatementFacts
   /** Present if it calls a function that only the primary answers rightly. */
   readonly asksPrimary?: true
+  /** Present if it reads something that a replica may show otherwise. */
+  readonly unreplicated?: Unreplicated
 }
 
 /** Whether a read-only transaction must refuse the statement. Session state is not data. */
@@ -55,6 +59,17 @@ export function changesData({ access, facts }: Inspection): boolean {
 export function checkStrings(sql: string, reported: ReadonlyMap<string, string>): void {
   if (reported.get('standard_conforming_strings') === 'off' && dependsOnStringSetting(sql))
     throw notHarmless()
+}
+
+/** @throws MeshError ERR_NOT_PRIMARY if a replica's answer would differ from the primary's */
+export function checkFitsReplica(
+  { asksPrimary, unreplicated }: Inspection,
+  { isReadOnly, acceptsReplica }: Pick<EngineRequest, 'isReadOnly' | 'acceptsReplica'>,
+): void {
+  const sender = isReadOnly === true ? 'read-only client' : 'client'
+  if (asksPrimary === true) throw primaryReadError(sender)
+  if (unreplicated !== undefined && acceptsReplica?.(unreplicated) === false)
+    throw primaryReadError(sender, 'a sequence or a foreign table')
 }
 
 function notHarmless(): Error {
@@ -133,7 +148,9 @@ export class StatementClassifier {
       !monitorsServer(facts.tables, facts.functions) &&
       !this.#code.checksServer(facts)
     const asksPrimary = asksAge || (effects & Effect.asksPrimary) !== 0
-    return asksPrimary ? { access, facts, asksPrimary } : { access, facts }
+    if (asksPrimary) return { access, facts, asksPrimary }
+    const unreplicated = unreplicatedIn(effects)
+    return unreplicated === null ? { access, facts } : { access, facts, unreplicated }
   }
 
   /**

@@ -7,6 +7,7 @@ import type { StatementFacts } from './statement-facts.ts'
 import type { StatementKind } from './statement-kinds.ts'
 import { KNOWN_READS } from './statement-policy.ts'
 import { CODE_QUERY, FULL_VERSION, StoredCode } from './stored-code.ts'
+import type { Unreplicated } from './unreplicated.ts'
 
 /**
  * For routing, an older map is checked in the background, and a much older one before its use.
@@ -26,6 +27,8 @@ const ACTS =
   Effect.pins |
   Effect.locks |
   Effect.needsPrimary |
+  Effect.readsSequence |
+  Effect.readsForeignTable |
   Effect.hidesLocalSetting
 
 /**
@@ -172,7 +175,7 @@ export class CodeCatalog {
       written.functions.length > 0
     const kind = this.#withCodeSettings(
       {
-        ...written,
+        ...this.#withoutFalseExemption(written),
         ...(escapes && { harmless: undefined }),
         ...(tie && { tie }),
         ...(callsWriter && { callsWriter }),
@@ -185,7 +188,9 @@ export class CodeCatalog {
       return { ...kind, server: 'primary', isGrantedByReplica: true }
     if ((effects & (Effect.needsPrimary | Effect.asksPrimary)) !== 0)
       return { ...kind, server: 'primary' }
-    // Without `uses`, a WITH query may hide a table.
+    const unreplicated = unreplicatedIn(effects)
+    if (unreplicated !== null && kind.server !== 'primary')
+      return { ...kind, server: 'primary', unreplicated }
     const isPlainRead = kind.effect === 'read' && kind.uses !== undefined
     if (isPlainRead && this.#showsRecovery(written, effects))
       return { ...kind, server: 'own', effect: 'setting', shows: 'state' }
@@ -196,6 +201,16 @@ export class CodeCatalog {
     const asksOwn =
       (effects & (Effect.asksOwnServer | Effect.leavesState)) !== 0 && kind.server === 'any'
     return asksOwn ? { ...kind, server: 'own' } : kind
+  }
+
+  /** The parser takes names for PostgreSQL's own. A user's table or function may have one of them. */
+  #withoutFalseExemption(kind: StatementKind): StatementKind {
+    const { map } = this
+    if (kind.shows !== 'state' || map === null) return kind
+    const callsCode = kind.functions.some((name) => map.hasCode(`${nameOf(name)}(`))
+    if (!callsCode && !map.subjectsOf(allNamesOf(kind)).has('data')) return kind
+    const { shows: _, ...read } = kind
+    return { ...read, effect: 'read' }
   }
 
   /** Adds to the kinds of a text what the functions do that it may call as `row.name`. */
@@ -254,6 +269,11 @@ export class CodeCatalog {
     this.#failedMs = value === null ? performance.now() : -Infinity
     return value
   }
+}
+
+export function unreplicatedIn(effects: number): Unreplicated | null {
+  if ((effects & Effect.readsSequence) !== 0) return 'sequence'
+  return (effects & Effect.readsForeignTable) !== 0 ? 'foreign-table' : null
 }
 
 /** Whether a change of the stored code can change the verdict on a statement. */

@@ -61,6 +61,8 @@ export const Effect = {
   asksPrimary: 65536,
   /** Calls `setval()`, which changes `lastval()` if that has come from the same sequence. */
   setsSequence: 1 << 17,
+  readsSequence: 1 << 18,
+  readsForeignTable: 1 << 19,
   /** A function that shows a write, or has no body to look at. It must not be declared STABLE. */
   writes: 1 << 20,
 } as const
@@ -83,7 +85,9 @@ const EFFECTS = SUBJECTS.recovery - 1
  * - `trigger`: a trigger's function in PL/pgSQL, with its body; `fires`: a table's use of one.
  * - `read`, `write`: code that runs when a relation is read, or changed.
  * - `opaque`: a foreign table, or a domain with its checks.
- * - `primary`: a sequence or an unlogged table.
+ * - `primary`: an unlogged table or sequence. `sequence`: another sequence.
+ * - `foreign`: a foreign table, or a table that has one as a partition or child.
+ * - `own`: a user's table whose name begins like those of PostgreSQL.
  * - `table`: a relation that stores rows, or a view of PostgreSQL itself.
  * - `cascade`: a change of this table may change others. `operator`: code that runs without its
  *   name, as behind a symbol, or as the check of a domain within another type.
@@ -98,6 +102,9 @@ export type StoredObject = readonly [
     | 'write'
     | 'opaque'
     | 'primary'
+    | 'sequence'
+    | 'foreign'
+    | 'own'
     | 'table'
     | 'cascade'
     | 'operator',
@@ -180,10 +187,12 @@ export class CodeMap {
     for (const [kind, written, code] of objects) {
       const name = written.toLowerCase()
       const key = keyOf(kind, name)
-      if (kind === 'table') {
-        this.#add(key, SUBJECTS[subjectOfRelation(name)])
+      if (kind === 'table' || kind === 'own') {
+        this.#add(key, SUBJECTS[kind === 'own' ? 'data' : subjectOfRelation(name)])
         continue
       }
+      if (kind === 'sequence') this.#add(key, Effect.readsSequence)
+      if (kind === 'foreign') this.#add(key, Effect.readsForeignTable)
       if (kind === 'read' || kind === 'function') this.#stored.add(key)
       if (kind === 'primary') this.#add(key, Effect.needsPrimary)
       if (mayDoAnything(kind, name, code)) this.#add(key, Effect.runs)
@@ -346,12 +355,13 @@ export function stateShownBy(code: string): number {
 
 /** An object without code is a volatile function, a sequence, or a foreign or unlogged table. */
 function definitionOf([kind, written, code]: StoredObject): Definition[] {
-  if (kind === 'trigger' || kind === 'fires' || kind === 'write' || kind === 'table') return []
+  if (kind === 'trigger' || kind === 'fires' || kind === 'write') return []
+  if (kind === 'table' || kind === 'own') return []
   const lower = written.toLowerCase()
   const name = kind === 'volatile' || kind === 'operator' ? keyOf(kind, lower) : lower
   const varies =
     code === null
-      ? kind === 'volatile' || kind === 'primary' || kind === 'opaque'
+      ? kind !== 'read' && kind !== 'cascade'
       : kind !== 'cascade' && (mayBeVolatile(code) || COMPUTED_SQL.test(code))
   return [{ name, code: code ?? '', varies }]
 }
@@ -381,6 +391,7 @@ function builtInSubject(name: string): number {
 function builtInEffects(name: string): number {
   if (name === 'insert' || name === 'default') return Effect.usesSequence
   if (name === 'lastval(') return Effect.readsLastval
+  if (name === 'pg_sequences') return Effect.readsSequence
   if (name === SETVAL) return Effect.setsSequence
   if (NOW.test(name)) return Effect.readsNow
   if (CLOCK.test(name)) return Effect.readsClock

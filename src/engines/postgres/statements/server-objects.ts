@@ -19,8 +19,8 @@ const PRIMARY_FUNCTION = builtIn(`
   txid_current_snapshot txid_current txid_current_if_assigned txid_status pg_current_wal_lsn`)
 const AGE = builtIn('mxid_age')
 const CATALOG = builtIn('pg_*', 'pg_catalog|public')
-/** Views that a replica shows otherwise, without an error. */
-const PRIMARY_VIEW = builtIn('pg_prepared_xacts pg_sequences')
+/** A replica shows this view otherwise, without an error. */
+const PRIMARY_VIEW = builtIn('pg_prepared_xacts')
 
 /** Functions and views that describe one server's processes and settings, and read no data. */
 const STATE_FUNCTION = builtIn(`

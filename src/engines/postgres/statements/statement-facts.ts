@@ -16,7 +16,7 @@ export interface StatementFacts {
   readonly isTemporary: boolean
   /** The statement's setting or temporary table ends with the transaction. */
   readonly isLocal: boolean
-  /** Present if `tables` may be incomplete: the statement has INTO, or a WITH hides a table. */
+  /** Present if the statement has INTO, a recursive WITH, or a WITH query with a table's name. */
   readonly hidesTables?: true
   /** Present if it has a keyword such as CURRENT_TIMESTAMP (`now`), or only CURRENT_DATE. */
   readonly clock?: 'now' | 'date'
@@ -41,6 +41,27 @@ const NAMES_MAX = 1024
 
 export type Tree = Readonly<Record<string, unknown>>
 
+interface WithClause {
+  readonly ctes?: ReadonlyArray<{ readonly CommonTableExpr: { readonly ctename: string } }>
+  readonly recursive?: boolean
+}
+
+/** The WITH queries that a part of a statement can name: the first `visible` ones of each clause. */
+type Scope = {
+  readonly names: ReadonlyMap<string, number>
+  readonly visible: number
+  readonly outer: Scope
+} | null
+
+function isWithQuery(
+  { relname, schemaname }: { readonly relname: string; readonly schemaname?: string },
+  innermost: Scope,
+): boolean {
+  for (let scope = innermost; scope !== null && schemaname === undefined; scope = scope.outer)
+    if ((scope.names.get(relname) ?? Infinity) < scope.visible) return true
+  return false
+}
+
 export function readFacts(parsed: unknown): StatementFacts {
   const statements = ((parsed as Tree)['stmts'] ?? []) as readonly Tree[]
   const [first, body] = unwrap(statements[0]?.['stmt'])
@@ -49,9 +70,6 @@ export function readFacts(parsed: unknown): StatementFacts {
   const functions = new Set<string>()
   const tables = new Set<string>()
   const withNames = new Set<string>()
-  /** The WITH queries whose text is being read, and the tables that the statement changes. */
-  const within = new Set<string>()
-  const targets = new Set<string>()
   const types = new Set<string>()
   let writes = false
   let isTemporary = false
@@ -60,16 +78,27 @@ export function readFacts(parsed: unknown): StatementFacts {
   let clock: StatementFacts['clock']
   let isLocal = tree?.['is_local'] === true || tree?.['name'] === 'TRANSACTION'
   // Use an explicit stack: a tree can be as deep as its statement is long.
-  const open: unknown[] = [tree]
-  while (open.length > 0) {
-    const node = open.pop()
-    if (typeof node === 'string') within.delete(node)
+  const open: Array<[node: unknown, scope: Scope]> = [[tree, null]]
+  for (let next = open.pop(); next !== undefined; next = open.pop()) {
+    const [node] = next
+    let [, scope] = next
     if (typeof node !== 'object' || node === null) continue
     if (Array.isArray(node)) {
-      for (const item of node as readonly unknown[]) open.push(item)
+      for (const item of node as readonly unknown[]) open.push([item, scope])
       continue
     }
+    const { ctes = [], recursive } = ((node as Tree)['withClause'] ?? {}) as WithClause
+    if (ctes.length > 0) {
+      const names = new Map(ctes.map(({ CommonTableExpr: { ctename } }, at) => [ctename, at]))
+      for (const name of names.keys()) withNames.add(name)
+      // A WITH query sees those before it, and with RECURSIVE all of them.
+      for (const [at, query] of ctes.entries())
+        open.push([query, { names, visible: recursive === true ? Infinity : at, outer: scope }])
+      scope = { names, visible: Infinity, outer: scope }
+      hidesTables ||= recursive === true
+    }
     for (const [key, value] of Object.entries(node)) {
+      if (key === 'withClause') continue
       if (CHANGES.has(key) || key === 'intoClause' || key === 'lockingClause') writes = true
       if (key === 'intoClause') hidesTables = true
       if (key === 'typeName') types.add(dotted((value as Tree)['names'] ?? []))
@@ -78,25 +107,17 @@ export function readFacts(parsed: unknown): StatementFacts {
       if (value === 'ONCOMMIT_DROP') isLocal = true
       if (key === 'FuncCall') functions.add(dotted((value as Tree)['funcname']))
       if (key === 'FuncCall' && isXidAge(value as Tree)) asksXidAge = true
-      if (key === 'CommonTableExpr') {
-        const name = String((value as Tree)['ctename'])
-        withNames.add(name)
-        within.add(name)
-        open.push(name)
-      }
-      if (isRelation(value)) {
-        if (value.schemaname === undefined && within.has(value.relname)) hidesTables = true
-        if (key === 'relation') targets.add(value.relname)
+      if (isRelation(value) && (key === 'relation' || key === 'rel' || !isWithQuery(value, scope))) {
         tables.add(
           value.schemaname === undefined ? value.relname : `${value.schemaname}.${value.relname}`,
         )
         if (value.relpersistence === 't') isTemporary = true
       }
-      if (typeof value === 'object') open.push(value)
+      if (typeof value === 'object') open.push([value, scope])
     }
   }
   if (functions.size > NAMES_MAX || tables.size > NAMES_MAX) writes = true
-  hidesTables ||= [...targets].some((name) => withNames.has(name))
+  hidesTables ||= [...tables].some((name) => withNames.has(name))
   return {
     statements: statements.length,
     kind,
@@ -111,7 +132,7 @@ export function readFacts(parsed: unknown): StatementFacts {
     ...(asksXidAge && { asksXidAge }),
     ...(types.size > 0 && { types: [...types].slice(0, NAMES_MAX) }),
     functions: [...functions].slice(0, NAMES_MAX),
-    tables: [...tables].filter((name) => !withNames.has(name)).slice(0, NAMES_MAX),
+    tables: [...tables].slice(0, NAMES_MAX),
   }
 }
 

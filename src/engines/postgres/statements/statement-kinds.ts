@@ -4,6 +4,7 @@ import { onlySetsLocalConfig } from './local-config.ts'
 import { ROLE_SETTING, serverFor, showsOnlyState } from './server-objects.ts'
 import { readFacts, unwrap, type StatementFacts, type Tree } from './statement-facts.ts'
 import { hasFormOfRead, KNOWN_READS } from './statement-policy.ts'
+import type { Unreplicated } from './unreplicated.ts'
 
 export { ROLE_SETTING }
 
@@ -56,6 +57,8 @@ export interface StatementKind {
   readonly takesNoSnapshot?: true
   /** A replica can run it, but would pin the session, which then could not write any more. */
   readonly onlyPins?: true
+  /** It needs the primary only because it reads this, which a client may accept from a replica. */
+  readonly unreplicated?: Unreplicated
   /** The isolation that it gives its block. */
   readonly isolation?: 'one-snapshot' | 'read-committed'
   /** Present if a read-only client may send the statement. */

@@ -24,7 +24,7 @@ const RELATIONS_WITH_CODE = `(SELECT (SELECT xmin FROM pg_catalog.pg_class WHERE
   SELECT ev_class FROM pg_catalog.pg_rewrite WHERE oid >= ${FIRST_USER_OID}
   UNION SELECT polrelid FROM pg_catalog.pg_policy) AS named) AS relations`
 const ONLY_AT_PRIMARY = `pg_catalog.pg_class
-  WHERE relpersistence = 'u' OR relkind = 'S' AND relpersistence = 'p'`
+  WHERE relpersistence = 'u' OR relkind IN ('S', 'f') AND relpersistence = 'p'`
 
 /** A changed row of the catalog has a new `xmin`. */
 const sumOf = (rows: string): string =>
@@ -42,7 +42,7 @@ export const CODE_VERSION = `pg_catalog.concat_ws('.', 'code',
   ${sumOf(DOMAIN_CHECKS)},
   ${sumOf(USES_OF_FUNCTIONS)}, '')`
 export const VERSION_QUERY = `SELECT ${CODE_VERSION}`
-/** The same, followed by the version of sequences and unlogged tables. */
+/** The same, followed by the version of sequences, and of unlogged and foreign tables. */
 export const FULL_VERSION = `pg_catalog.concat(${CODE_VERSION}, ${sumOf(ONLY_AT_PRIMARY)})`
 /** The same, followed by the version of the names, foreign keys and partitions of all tables. */
 const TABLES_VERSION = `pg_catalog.concat_ws('.', ${FULL_VERSION},
@@ -106,7 +106,13 @@ WITH stored AS (
   ) FROM pg_type WHERE typtype = 'd' AND oid >= ${FIRST_USER_OID}
   UNION ALL SELECT DISTINCT 'table', relname, NULL FROM pg_class
     WHERE relkind IN ('r', 'p', 'm', 'f') AND relpersistence <> 't' OR relkind = 'v' AND oid < ${FIRST_USER_OID}
-  UNION ALL SELECT 'primary', relname, NULL FROM ${ONLY_AT_PRIMARY}
+  UNION ALL SELECT CASE WHEN relpersistence = 'u' THEN 'primary' WHEN relkind = 'S' THEN 'sequence' ELSE 'foreign' END,
+    relname, NULL FROM ${ONLY_AT_PRIMARY}
+  UNION ALL SELECT 'foreign', relname, NULL FROM pg_class WHERE relkind <> 'f' AND oid IN (
+    WITH RECURSIVE above (oid) AS (SELECT ftrelid FROM pg_foreign_table
+      UNION SELECT inhparent FROM pg_inherits JOIN above ON above.oid = inhrelid) TABLE above)
+  UNION ALL SELECT 'own', relname, NULL FROM pg_class
+    WHERE oid >= ${FIRST_USER_OID} AND relkind IN ('r', 'p', 'm', 'f') AND relname ~* '^pg_'
   UNION ALL SELECT 'cascade', relname, (
     SELECT 'update ' || string_agg(quote_ident(other.relname), ' ') FROM pg_class other WHERE other.oid IN (
       SELECT inhrelid FROM pg_inherits WHERE inhparent = pg_class.oid

@@ -110,6 +110,7 @@ export class MeshWork {
       user: login.user,
       setting: (name) => (settings.isMissing(name) ? undefined : settings.get(name)),
       readOwn: (sql) => this.#readOwn(sql),
+      readerFor: (sql) => this.#requests.readerFor(sql, () => this.#signal),
       temporarySchema: () => this.#temporary.schema,
     }
     this.#catalog = openCatalog(inspection, login.database, session)
@@ -574,7 +575,7 @@ export class MeshWork {
     const parameters = plan.typed?.values ?? withLists(plan.resolved?.values ?? values, plan)
     try {
       if (plan.kind === 'catalog')
-        return await this.#catalog.query({ ...plan, sql: ask(plan.sql) }, parameters, signal)
+        return await this.#catalog.query({ ...plan, sql: ask(plan.sql) }, parameters, signal, hinted)
       const isMarked = this.#transaction === null && verb !== 'SELECT' && this.#isSerializable
       const own = changesTables && this.#catalog.isDuckDb ? plan.sql + UNTRANSLATED_MARK : plan.sql
       const text = isMarked ? `${own}\n${SERIALIZABLE_MARK}` : own

@@ -12,6 +12,7 @@ import { TIMEOUT_MS_MAX } from '../../../query-protocol/wire/messages.ts'
 import type { QueryRequest } from '../../../query-protocol/wire/types.ts'
 import type { EmulationDeps } from '../../inspection.ts'
 import type { SessionSettings } from '../../../postgres-protocol/settings/session-settings.ts'
+import { type ListedObjects, textRows } from '../../catalog/engine-objects.ts'
 import { engineZone } from '../../engine-zone.ts'
 import { ClientStatement } from './client-statement.ts'
 
@@ -86,6 +87,19 @@ export class SessionRequests {
       if (!isWriteForbidden(error, reader)) throw error
       throw readOnlyTransactionError({ started: 'no' }, error)
     }
+  }
+
+  /**
+   * Returns a function that runs the node's queries for a statement, with the consistency that the
+   * statement must have. Null if that is no more than the node's default.
+   */
+  readerFor(sql: string, signal: () => AbortSignal): ((query: string) => Promise<ListedObjects>) | null {
+    const { consistency = null, maxStalenessMs = null } = this.#settings.hintsOf(sql)
+    const hasLevel = consistency !== null || maxStalenessMs !== null
+    if (!hasLevel && this.#settings.after === '') return null
+    const hints = hasLevel ? { consistency, maxStalenessMs } : {}
+    return async (query) =>
+      await textRows(await this.send({ ...this.create(query, []), hints, isOfNode: true }, signal(), null))
   }
 
   create(

@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import { FreshReads } from '../../../../src/databases/copies/fresh-reads.ts'
-import { assertPermit, exempt, type Demand } from '../../../../src/databases/copies/gate.ts'
+import { permitAtPrimary } from '../../../../src/databases/copies/exemptions.ts'
+import { assertPermit, type Demand } from '../../../../src/databases/copies/gate.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 
 function setUp() {
@@ -46,7 +47,7 @@ describe('a permit', () => {
     expect(permit?.basis).toMatchObject({ required: '7/1/0/50', ageMs: 100 })
     expect(permit?.position).toBe('7/1/0/60')
     assertPermit(permit, 'replica')
-    for (const wrong of [null, exempt('other', 'primary')])
+    for (const wrong of [null, permitAtPrimary('other', true)])
       expect(() => assertPermit(wrong, 'replica')).toThrow('without a permit')
   })
 

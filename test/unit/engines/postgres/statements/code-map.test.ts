@@ -18,6 +18,8 @@ const map = new CodeMap([
   ['read', 'locker', 'pg_try_advisory_xact_lock('],
   ['read', 'standbys', 'pg_stat_replication'],
   ['primary', 'cache', null],
+  ['foreign', 'rates', null],
+  ['read', 'prices', 'rates pg_sequences'],
   ['read', 'cached', 'cache'],
   ['read', 'cached_again', 'cached cached_again'],
 ])
@@ -37,6 +39,7 @@ it.each([
   ['TABLE locker', 'locks'],
   ['TABLE standbys', 'asksOwnServer'],
   ['TABLE cached_again', 'needsPrimary'],
+  ['TABLE prices', 'readsSequence readsForeignTable'],
 ])('%s has the effects "%s"', (sql, expected) => {
   const effects = map.effectsOf(namesIn(sql), sql.startsWith('INSERT'))
   const names = Object.entries(Effect).flatMap(([name, bit]) => (effects & bit ? name : []))

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { exemptionOf } from '../../../src/postgres-relay/exemptions.ts'
-import { parsedStatements } from '../../support/statement-kinds.ts'
+import { exemptionOf } from '../../../../src/databases/copies/exemptions.ts'
+import { parsedStatements } from '../../../support/statement-kinds.ts'
 
 const statements = parsedStatements()
 const BLOCKS = {
@@ -28,6 +28,9 @@ it.each([
     'SELECT 1 FROM t',
     'SELECT (TABLE t)',
     'SELECT f()',
+    "WITH t AS (SELECT * FROM t WHERE a = current_setting('a.b')) TABLE t",
+    "SELECT current_setting('a.b') FROM t, (WITH t AS (SELECT 1) TABLE t) AS s",
+    "WITH a AS (TABLE t), t AS (SELECT 1) SELECT current_setting('a.b') FROM a",
     'CALL p()',
     'DO $$$$',
     'EXECUTE a',
