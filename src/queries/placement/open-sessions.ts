@@ -7,7 +7,6 @@ import type { Access } from '../../engines/engine.ts'
 import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
 import type { HeldCopy, Review } from '../routing/core/held-copy.ts'
 import type { Plan } from '../routing/core/plan-route.ts'
-import { SHORT_READ_MS } from '../routing/core/record/statement-times.ts'
 import type { RouteQuestion, Router, RouterDeps } from '../routing/router.ts'
 import { FROM_CLIENT, type Routable } from './routable.ts'
 import type { ConnectRequest } from './types.ts'
@@ -16,13 +15,15 @@ export type OpenSession = Pick<
   ConnectRequest<unknown>,
   'database' | 'hints' | 'costMs' | 'statements' | 'random'
 >
-type Deps = Pick<RouterDeps, 'self' | 'databases' | 'localView' | 'balance' | 'clock'>
+type Deps = Pick<RouterDeps, 'self' | 'readTimes' | 'databases' | 'localView' | 'balance' | 'clock'>
 
 /**
  * A move costs the servers as much as several short reads, whose queues come and go in bursts. So
  * of the sessions with shorter reads than this, one leaves a queue in this time.
  */
 export const QUEUE_MOVE_MS = 50
+/** Below this multiple of the cost of forwarding, a better copy saves less than a review costs. */
+const SHORT_AWAY_RATIO = 5
 /** Reviews and moves are this many times rarer where `isShortAway` holds. */
 export const SHORT_AWAY_PATIENCE = 4
 
@@ -74,9 +75,10 @@ export class OpenSessions {
    * peer seems to have a queue. A review for each read would cost as much as forwarding the read.
    */
   isShortAway({ database, costMs = Infinity }: OpenSession, peerId: string): boolean {
-    const { databases, self } = this.#deps
+    const { databases, readTimes, self } = this.#deps
+    const shortMs = SHORT_AWAY_RATIO * (readTimes?.costs.forwardMs ?? 0)
     return (
-      costMs < SHORT_READ_MS && peerId !== self.peerId && databases.get(database).local !== null
+      costMs < shortMs && peerId !== self.peerId && databases.get(database).local !== null
     )
   }
 

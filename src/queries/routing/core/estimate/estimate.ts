@@ -10,7 +10,7 @@
  */
 import type { Situation } from '../choice.ts'
 import { nearest } from '../strategies/nearest.ts'
-import type { AnswerEstimate, CopyView } from '../types.ts'
+import type { AnswerEstimate, CopyView, PeerView } from '../types.ts'
 import type { Measured } from './measured.ts'
 import type { Pace } from '../record/pace-fit.ts'
 
@@ -20,6 +20,8 @@ export interface Estimated extends AnswerEstimate {
 
 /** BEGIN and COMMIT travel to the copy too, but ask no question. */
 const TRANSACTION_ENDS = 2
+/** A question waits behind the work at the primary, and so does the read that it would move there. */
+const PRIMARY_WORK_RATIO = 2
 
 /** Returns null for writes, and where a hint leaves no choice. */
 export function measuredOf({ request, measured }: Situation): Measured | null {
@@ -57,12 +59,23 @@ export function estimate(copy: CopyView, situation: Situation, measured: Measure
 function cpuWaitMsAt(copy: CopyView, { local, peers }: Situation, measured: Measured): number {
   const { cpuWaitMs: eachMs = 0 } = local
   if (copy !== local)
-    return copy.role === 'primary' ? 0 : Math.max(eachMs, measured.starvedWaitMs ?? 0)
+    return copy.role === 'primary' ? 0 : Math.max(eachMs, ownQuestionMs(peers(), measured))
   if (eachMs === 0) return 0
   return peers().reduce(
     (ms, { peerId }) => ms + 2 * eachMs * measured.statementsAt(peerId).count,
     0,
   )
+}
+
+/**
+ * Returns the time that a starved node needs for its questions before a read at a replica. While
+ * reads queue at the primary, the questions wait there too. That must not send it more reads.
+ */
+function ownQuestionMs(peers: readonly PeerView[], measured: Measured): number {
+  const { starvedWaitMs = 0, statementsAt, usualMs } = measured
+  const primary = starvedWaitMs === 0 ? undefined : peers.find(({ role }) => role === 'primary')
+  const workMs = primary === undefined ? 0 : statementsAt(primary.peerId).count * usualMs
+  return Math.max(0, starvedWaitMs - PRIMARY_WORK_RATIO * workMs)
 }
 
 function distanceMsTo(copy: CopyView, { peers, options }: Situation, measured: Measured): number {
