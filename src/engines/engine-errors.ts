@@ -41,7 +41,10 @@ export function replicaError(database: string): MeshError {
  * A replica would answer the read wrongly. `details.writes` makes the entry node place it again as
  * it places a write. A read-only client may not be placed so, and only tries the next copy.
  */
-export function primaryReadError(sender: 'client' | 'read-only client' | 'transaction', what = 'transactions or the log'): MeshError {
+export function primaryReadError(
+  sender: 'client' | 'read-only client' | 'transaction',
+  what = 'transactions or the log',
+): MeshError {
   const message = `the statement asks about ${what}, which only the primary knows`
   return new MeshError('ERR_NOT_PRIMARY', message, {
     details: { started: 'no', ...(sender === 'client' && { writes: true }) },

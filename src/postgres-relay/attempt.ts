@@ -5,7 +5,13 @@
  */
 import { MeshError } from '../base/errors.ts'
 import { waitAtMost } from '../base/time/clock.ts'
-import { exemptionOf, permitAtPrimary, permitForBatch, type Batch, type Block } from '../databases/copies/exemptions.ts'
+import {
+  exemptionOf,
+  permitAtPrimary,
+  permitForBatch,
+  type Batch,
+  type Block,
+} from '../databases/copies/exemptions.ts'
 import type { Permit } from '../databases/copies/gate.ts'
 import { cancelledError } from '../engines/engine-errors.ts'
 import type { ServerLink } from '../engines/postgres/links/server-link.ts'
@@ -79,7 +85,10 @@ export class Attempt {
   }
 
   get permit(): Permit | null {
-    return this.#checked ?? permitForBatch(this.#exchange.routes.consistency.peerId, ...this.#batchInBlock)
+    return (
+      this.#checked ??
+      permitForBatch(this.#exchange.routes.consistency.peerId, ...this.#batchInBlock)
+    )
   }
 
   /** A session looks at its replica before a setting, and before a block unless it is warm. */
@@ -95,7 +104,10 @@ export class Attempt {
     if (this.#issued?.link === backend.link) return this.#issued.permit
     // The server itself has said that it is no standby, and a transaction stays where it began.
     const isAtPrimary = !backend.isOnReplica && !this.beginsTransaction && !translator.isIdle
-    return permitAtPrimary(routes.consistency.peerId, isAtPrimary) ?? this.#keep(routes.consistency.permit(), backend.link)
+    return (
+      permitAtPrimary(routes.consistency.peerId, isAtPrimary) ??
+      this.#keep(routes.consistency.permit(), backend.link)
+    )
   }
 
   #keep(permit: Permit | null, link: ServerLink | null): Permit | null {

@@ -199,7 +199,11 @@ export function textsIn(
       bindsUnknown ||= sql === undefined || sql === ''
     }
   }
-  return { named: [...named], run: run.every((sql) => sql !== undefined) ? run : null, ...(bindsUnknown && { bindsUnknown }) }
+  return {
+    named: [...named],
+    run: run.every((sql) => sql !== undefined) ? run : null,
+    ...(bindsUnknown && { bindsUnknown }),
+  }
 }
 
 /** Returns the batches up to and with the first that binds a matching named statement. */

@@ -61,7 +61,16 @@ export class ListedQueries {
       ...context,
       position,
       execute: () =>
-        executeAdmitted({ ...this.#deps, ...server }, engine, { ...request, ...context, acceptsReplica: (what) => acceptsReplica(what, readHints(request.sql, request.hints), this.#deps.databases.get(database).hasWriter()) }),
+        executeAdmitted({ ...this.#deps, ...server }, engine, {
+          ...request,
+          ...context,
+          acceptsReplica: (what) =>
+            acceptsReplica(
+              what,
+              readHints(request.sql, request.hints),
+              this.#deps.databases.get(database).hasWriter(),
+            ),
+        }),
       release: () => undefined,
     })
   }

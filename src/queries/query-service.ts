@@ -435,7 +435,8 @@ export class QueryService {
         watch,
         reader,
         client,
-        acceptsReplica: (what) => acceptsReplica(what, hints, this.#deps.databases.get(database).hasWriter()),
+        acceptsReplica: (what) =>
+          acceptsReplica(what, hints, this.#deps.databases.get(database).hasWriter()),
       })
     noteWrite()
     this.#countRunning(1)

@@ -39,7 +39,11 @@ export function permitIfForwarded(
 }
 
 /** For a statement in a read-only transaction of the library. */
-export function permitInTransaction(peerId: string, sql: string, hasSnapshot: boolean): Permit | null {
+export function permitInTransaction(
+  peerId: string,
+  sql: string,
+  hasSnapshot: boolean,
+): Permit | null {
   if (hasSnapshot) return new Permit(peerId, 'same-snapshot')
   return KEEPS_SNAPSHOT.test(sql) ? new Permit(peerId, 'reads-nothing') : null
 }

@@ -176,7 +176,10 @@ export class Transactions {
       return run.end()
     }
     try {
-      const result = await this.#deps.results.ofStatement(run, request, inspection, { finish, fail })
+      const result = await this.#deps.results.ofStatement(run, request, inspection, {
+        finish,
+        fail,
+      })
       if (inspection.unreplicated === undefined || this.#deps.isPrimary()) return result
       return { ...result, warnings: [NOT_REPLICATED, ...(result.warnings ?? [])] }
     } catch (error) {

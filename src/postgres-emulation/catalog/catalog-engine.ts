@@ -113,7 +113,10 @@ export class CatalogEngine {
     own: ListedObjects | Reader | null,
     path: readonly string[],
   ): Promise<QueryResponse> {
-    const objects = own === null || typeof own === 'function' ? await this.#current(objectsQuery(), true, own) : own
+    const objects =
+      own === null || typeof own === 'function'
+        ? await this.#current(objectsQuery(), true, own)
+        : own
     const started = this.#turn.then(async () => {
       await this.#show(objects, path)
       await this.#follow(path)
@@ -165,13 +168,18 @@ export class CatalogEngine {
   }
 
   /** Asks for the version first, so that a list is never older than the version it is kept by. */
-  async #current(query: string, isForClient: boolean, reader: Reader | null): Promise<ListedObjects> {
+  async #current(
+    query: string,
+    isForClient: boolean,
+    reader: Reader | null,
+  ): Promise<ListedObjects> {
     const [atMs, changes] = [this.#inspection.clock.nowMs(), this.#changes]
     const known = this.#listings.get(query)
     const isRecent = known !== undefined && atMs - known.atMs <= CACHED_MS
     if (isRecent && known.schemaVersion === '')
       return isForClient && reader === null ? known.rows : await this.#list(query, reader)
-    const [schemaVersion = '', dataVersion = ''] = (await this.#list(SCHEMA_VERSION_QUERY, reader))[0] ?? []
+    const [schemaVersion = '', dataVersion = ''] =
+      (await this.#list(SCHEMA_VERSION_QUERY, reader))[0] ?? []
     const hasSizes = !isForClient || isRecent || known?.dataVersion === dataVersion
     if (schemaVersion !== '' && known?.schemaVersion === schemaVersion && hasSizes)
       return known.rows

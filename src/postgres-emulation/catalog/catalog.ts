@@ -96,7 +96,9 @@ class SessionCatalog implements Catalog {
 
   async objects(query: string): Promise<EngineObjects> {
     const own = this.#deps.session.readOwn?.(query)
-    return readObjects(await (own ?? this.#ask((engine) => engine.definitions(query, this.#readerFor('')))))
+    return readObjects(
+      await (own ?? this.#ask((engine) => engine.definitions(query, this.#readerFor('')))),
+    )
   }
 
   async changedTable(sql: string, withOthers: boolean): Promise<ChangedTable | null> {
@@ -134,7 +136,13 @@ class SessionCatalog implements Catalog {
   ): Promise<QueryResponse> {
     const own = await this.#deps.session.readOwn?.(objectsQuery())
     return await this.#ask((engine) =>
-      engine.query(plan, parameters, signal, own ?? this.#readerFor(hinted), searchPathOf(this.#deps.session)),
+      engine.query(
+        plan,
+        parameters,
+        signal,
+        own ?? this.#readerFor(hinted),
+        searchPathOf(this.#deps.session),
+      ),
     )
   }
 

@@ -45,7 +45,8 @@ export interface CatalogSession {
   /** Runs a query as the session if it sees tables that others do not; otherwise null. */
   readOwn?(sql: string): Promise<ListedObjects> | null
   /**
-   * Returns a reader with the session's consistency, if the session or the statement has chosen one.
+   * Returns a reader with the session's consistency, if the session or the statement has chosen
+   * one.
    */
   readerFor?(sql: string): ((query: string) => Promise<ListedObjects>) | null
   /** The schema of the session's temporary tables, if it has created any. */

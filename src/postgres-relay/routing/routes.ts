@@ -11,7 +11,10 @@ import type { Database } from '../../databases/database.ts'
 import type { Access } from '../../engines/engine.ts'
 import type { LinkReceiver, ServerLink } from '../../engines/postgres/links/server-link.ts'
 import { CODE_QUERY } from '../../engines/postgres/statements/stored-code.ts'
-import { acceptsReplica, type Unreplicated } from '../../engines/postgres/statements/unreplicated.ts'
+import {
+  acceptsReplica,
+  type Unreplicated,
+} from '../../engines/postgres/statements/unreplicated.ts'
 import type { WorkerStatements } from '../../engines/postgres/statements/worker-statements.ts'
 import { routeNotice } from '../../postgres-protocol/settings/mesh-settings.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'

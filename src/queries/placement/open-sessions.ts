@@ -77,9 +77,7 @@ export class OpenSessions {
   isShortAway({ database, costMs = Infinity }: OpenSession, peerId: string): boolean {
     const { databases, readTimes, self } = this.#deps
     const shortMs = SHORT_AWAY_RATIO * (readTimes?.costs.forwardMs ?? 0)
-    return (
-      costMs < shortMs && peerId !== self.peerId && databases.get(database).local !== null
-    )
+    return costMs < shortMs && peerId !== self.peerId && databases.get(database).local !== null
   }
 
   /** Whether a session should leave its copy's queue before its next read. */

@@ -37,7 +37,9 @@ export class TransactionReads {
   /** Returns the permit for a statement. @throws MeshError ERR_TOO_STALE, from the promise */
   admit({ sql, timeoutMs }: QueryRequest, signal: AbortSignal): Permit | Promise<Permit> {
     const { database, peerId } = this.#read
-    const permit = permitInTransaction(peerId, sql, this.#snapshots === 'none') ?? database.reads.gate.atOnce(demandOf(this.#read))
+    const permit =
+      permitInTransaction(peerId, sql, this.#snapshots === 'none') ??
+      database.reads.gate.atOnce(demandOf(this.#read))
     return permit ?? this.#wait(timeoutMs - ANSWER_MS, signal)
   }
 

@@ -37,7 +37,11 @@ describe.skipIf(postgresBin === null)("at a replica's node", () => {
     node = await mesh.start('second', { ...beside(replica), seeds: tcpMultiaddrs.slice(0, 1) })
     await node.ready()
     await until('a write', async () => {
-      const { code } = await node.rdb(['db:query', 'postgres', 'UPDATE pg_stat_visits SET value = 0'])
+      const { code } = await node.rdb([
+        'db:query',
+        'postgres',
+        'UPDATE pg_stat_visits SET value = 0',
+      ])
       return code === 0
     })
   }, 60_000)
@@ -50,7 +54,10 @@ describe.skipIf(postgresBin === null)("at a replica's node", () => {
 
   async function session(options = '') {
     const address = await until('the port', async () => (await node.status()).postgres)
-    const client = new pg.Client({ connectionString: `postgres://mesh@${address}/postgres`, options })
+    const client = new pg.Client({
+      connectionString: `postgres://mesh@${address}/postgres`,
+      options,
+    })
     await client.connect()
     onTestFinished(() => client.end())
     return client
@@ -80,7 +87,9 @@ describe.skipIf(postgresBin === null)("at a replica's node", () => {
   })
 
   it('a read-only transaction of the library warns of a foreign table', async () => {
-    const { warnings } = await (await library()).transaction((one) => one.query('TABLE rates'), { readOnly: true })
+    const { warnings } = await (
+      await library()
+    ).transaction((one) => one.query('TABLE rates'), { readOnly: true })
     expect(warnings.map(({ kind }) => kind)).toEqual(['not-replicated'])
   })
 

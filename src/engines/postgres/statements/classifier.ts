@@ -10,7 +10,13 @@ import { primaryReadError } from '../../engine-errors.ts'
 import type { Access, EngineRequest, UnlessSilent } from '../../engine.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
-import { CodeCatalog, type CodeEpoch, type CodeQuery, dependsOnCode, unreplicatedIn } from './code-catalog.ts'
+import {
+  CodeCatalog,
+  type CodeEpoch,
+  type CodeQuery,
+  dependsOnCode,
+  unreplicatedIn,
+} from './code-catalog.ts'
 import { Effect, stateShownBy } from './code-map.ts'
 import { namesIn } from './code-text.ts'
 import { monitorsServer } from './server-objects.ts'

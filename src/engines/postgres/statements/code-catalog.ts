@@ -203,7 +203,9 @@ export class CodeCatalog {
     return asksOwn ? { ...kind, server: 'own' } : kind
   }
 
-  /** The parser takes names for PostgreSQL's own. A user's table or function may have one of them. */
+  /**
+   * The parser takes names for PostgreSQL's own. A user's table or function may have one of them.
+   */
   #withoutFalseExemption(kind: StatementKind): StatementKind {
     const { map } = this
     if (kind.shows !== 'state' || map === null) return kind

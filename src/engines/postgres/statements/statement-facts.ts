@@ -46,7 +46,9 @@ interface WithClause {
   readonly recursive?: boolean
 }
 
-/** The WITH queries that a part of a statement can name: the first `visible` ones of each clause. */
+/**
+ * The WITH queries that a part of a statement can name: the first `visible` ones of each clause.
+ */
 type Scope = {
   readonly names: ReadonlyMap<string, number>
   readonly visible: number
@@ -107,7 +109,10 @@ export function readFacts(parsed: unknown): StatementFacts {
       if (value === 'ONCOMMIT_DROP') isLocal = true
       if (key === 'FuncCall') functions.add(dotted((value as Tree)['funcname']))
       if (key === 'FuncCall' && isXidAge(value as Tree)) asksXidAge = true
-      if (isRelation(value) && (key === 'relation' || key === 'rel' || !isWithQuery(value, scope))) {
+      if (
+        isRelation(value) &&
+        (key === 'relation' || key === 'rel' || !isWithQuery(value, scope))
+      ) {
         tables.add(
           value.schemaname === undefined ? value.relname : `${value.schemaname}.${value.relname}`,
         )

@@ -19,8 +19,9 @@ export const NOT_REPLICATED = {
 } as const satisfies QueryWarning
 
 /**
- * Whether such a read may run at a replica: the client has chosen its place, or there is no primary.
- * `prefer-remote` is often set for a whole application, and so must not shift its sequences.
+ * Whether such a read may run at a replica: the client has chosen its place, or there is no
+ * primary. `prefer-remote` is often set for a whole application, and so must not shift its
+ * sequences.
  */
 export function acceptsReplica(
   what: Unreplicated,

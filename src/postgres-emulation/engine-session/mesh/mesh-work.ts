@@ -575,7 +575,12 @@ export class MeshWork {
     const parameters = plan.typed?.values ?? withLists(plan.resolved?.values ?? values, plan)
     try {
       if (plan.kind === 'catalog')
-        return await this.#catalog.query({ ...plan, sql: ask(plan.sql) }, parameters, signal, hinted)
+        return await this.#catalog.query(
+          { ...plan, sql: ask(plan.sql) },
+          parameters,
+          signal,
+          hinted,
+        )
       const isMarked = this.#transaction === null && verb !== 'SELECT' && this.#isSerializable
       const own = changesTables && this.#catalog.isDuckDb ? plan.sql + UNTRANSLATED_MARK : plan.sql
       const text = isMarked ? `${own}\n${SERIALIZABLE_MARK}` : own

@@ -93,13 +93,18 @@ export class SessionRequests {
    * Returns a function that runs the node's queries for a statement, with the consistency that the
    * statement must have. Null if that is no more than the node's default.
    */
-  readerFor(sql: string, signal: () => AbortSignal): ((query: string) => Promise<ListedObjects>) | null {
+  readerFor(
+    sql: string,
+    signal: () => AbortSignal,
+  ): ((query: string) => Promise<ListedObjects>) | null {
     const { consistency = null, maxStalenessMs = null } = this.#settings.hintsOf(sql)
     const hasLevel = consistency !== null || maxStalenessMs !== null
     if (!hasLevel && this.#settings.after === '') return null
     const hints = hasLevel ? { consistency, maxStalenessMs } : {}
     return async (query) =>
-      await textRows(await this.send({ ...this.create(query, []), hints, isOfNode: true }, signal(), null))
+      await textRows(
+        await this.send({ ...this.create(query, []), hints, isOfNode: true }, signal(), null),
+      )
   }
 
   create(

@@ -20,7 +20,9 @@ export interface Estimated extends AnswerEstimate {
 
 /** BEGIN and COMMIT travel to the copy too, but ask no question. */
 const TRANSACTION_ENDS = 2
-/** A question waits behind the work at the primary, and so does the read that it would move there. */
+/**
+ * A question waits behind the work at the primary, and so does the read that it would move there.
+ */
 const PRIMARY_WORK_RATIO = 2
 
 /** Returns null for writes, and where a hint leaves no choice. */
