@@ -12,7 +12,7 @@ const SCHEMA = `CREATE EXTENSION file_fdw; CREATE SERVER files FOREIGN DATA WRAP
   CREATE TABLE all_rates (value int) PARTITION BY RANGE (value);
   CREATE FOREIGN TABLE rates PARTITION OF all_rates DEFAULT SERVER files OPTIONS (filename 'rates.csv');
   CREATE VIEW shown_rates AS TABLE rates;
-  CREATE SEQUENCE numbers; SELECT nextval('numbers');
+  CREATE SEQUENCE numbers;
   CREATE TABLE pg_stat_visits AS SELECT 0 AS value;
   CREATE FUNCTION length(int) RETURNS int STABLE LANGUAGE sql AS 'TABLE pg_stat_visits'`
 
@@ -26,6 +26,7 @@ describe.skipIf(postgresBin === null)("at a replica's node", () => {
     primary = await TestServer.create()
     await primary.sql(SCHEMA)
     replica = await TestServer.replicaOf(primary)
+    await primary.sql("SELECT nextval('numbers')")
     await writeFile(join(primary.data, 'rates.csv'), '1\n')
     await writeFile(join(replica.data, 'rates.csv'), '33\n')
     mesh = await TestMesh.create()
@@ -89,7 +90,7 @@ describe.skipIf(postgresBin === null)("at a replica's node", () => {
   it('a read-only transaction of the library warns of a foreign table', async () => {
     const { warnings } = await (
       await library()
-    ).transaction((one) => one.query('TABLE rates'), { readOnly: true })
+    ).transaction('postgres', (one) => one.query('TABLE rates'), { readOnly: true })
     expect(warnings.map(({ kind }) => kind)).toEqual(['not-replicated'])
   })
 
@@ -113,8 +114,8 @@ describe.skipIf(postgresBin === null)("at a replica's node", () => {
     await replica.sql('SELECT pg_wal_replay_pause()')
     await primary.sql('UPDATE pg_stat_visits SET value = 1')
     const answered = values()
-    // The reads that can move are answered meanwhile. The others wait for the replica.
-    await readers[0]?.client.query('SELECT 1')
+    // A read that skips the gate is answered before this later one. The others wait for the replay.
+    await (await open()).query('TABLE all_rates')
     await replica.sql('SELECT pg_wal_replay_resume()')
     expect(await answered).toEqual([1, 1, 1, 1])
   })
