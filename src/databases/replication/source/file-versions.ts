@@ -15,6 +15,7 @@ import { footerOf } from './parquet-footer.ts'
 export interface FileVersion extends Pick<FoundFile, 'path' | 'fileStat'> {
   readonly entry: FileEntry
   readonly readAtMs: number
+  readonly inode?: number | undefined
   /** The content, if the version is a stand-in. */
   readonly standIn?: Buffer
   /** A hash of the footer of a Parquet file; null if it lacks one. */
@@ -40,7 +41,7 @@ export async function readVersion(
   if (path === null) content = fault === undefined ? { path, entry: EMPTY } : standInFor(fault)
   else if (deps.layout.kind === 'duckdb') content = await readDatabaseFile(deps, name, path)
   else content = await readDataFile(deps, name, path, onBlock)
-  return { ...content, fileStat, readAtMs: deps.clock.nowMs() }
+  return { ...content, fileStat, inode: found.stat?.ino, readAtMs: deps.clock.nowMs() }
 }
 
 export function standInFor(fault: FileFault): Content {

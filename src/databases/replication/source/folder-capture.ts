@@ -1,7 +1,7 @@
 /**
  * Takes the states of files that other programs write: a folder, one data file, or a DuckDB file
- * that this node only reads. Nothing says when such a change is complete, so a state is taken when
- * two scans find the same.
+ * that this node only reads. A state is taken when two scans find the same. A file that a program
+ * is still writing stays as it was in the last state.
  *
  * A folder that never rests still gets states. A file of lines that grows is then taken up to its
  * last whole line, and any other file that still changes stays as it was in the last state. So does
@@ -25,6 +25,7 @@ import type { Capture, CaptureDeps, Captured } from './capture.ts'
 import { type FileVersion, readVersion, standInFor } from './file-versions.ts'
 import { FolderScan, type FoundFile, isPathFault } from './folder-scan.ts'
 import { FolderWatch } from './folder-watch.ts'
+import { FolderWrites } from './folder-writes.ts'
 
 const QUIET_MS = 150
 const RESTLESS_MS = 1_000
@@ -49,16 +50,22 @@ const BEING_WRITTEN = standInFor(
 export class FolderCapture implements Capture {
   readonly #deps: CaptureDeps
   readonly #watch: FolderWatch
-  /** The files as they were read last. */
+  readonly #writes: FolderWrites
+  /** The files as they were read last, without those that are being written. */
   #read = new Map<string, FileVersion>()
   /** The files of the last state. */
   #taken = new Map<string, FileVersion>()
+  /** The names in the last state, also of files that were suspected since; null without a state. */
+  #names: ReadonlySet<string> | null = null
+  /** Versions that a later scan or read has confirmed, so that no rewrite has torn them. */
+  readonly #confirmed = new WeakSet<FileVersion>()
   /** Blocks of rewritten Parquet files, for followers that are slower than the next rewrite. */
   readonly #cache = new LruMap<Buffer>(CACHED_BLOCKS)
 
   constructor(deps: CaptureDeps) {
     this.#deps = deps
     this.#watch = new FolderWatch(deps)
+    this.#writes = new FolderWrites(deps)
   }
 
   async take(suspects: readonly BlockPlace[]): Promise<Captured> {
@@ -74,18 +81,24 @@ export class FolderCapture implements Capture {
       const scan = await this.#scan()
       first ??= scan
       if (layout.kind === 'duckdb') this.#checkOneLog(scan.root)
+      this.#writes.check(scan)
+      for (const name of this.#read.keys())
+        if (this.#writes.isUnfinished(name)) this.#read.delete(name)
+      const finished = new Map([...scan.files].filter(([name]) => !this.#writes.isUnfinished(name)))
       const isQuiet =
-        scan.files.size === this.#read.size &&
-        [...scan.files.keys()].every((name) => this.#isSettled(name, scan))
+        !this.#writes.mayEndSoon &&
+        finished.size === this.#read.size &&
+        [...finished.keys()].every((name) => this.#isSettled(name, scan))
       if (isQuiet || (rounds > 1 && clock.nowMs() > restlessAtMs)) {
         if (!isQuiet) this.#deps.onChange()
         if (layout.kind === 'duckdb') this.#checkSound()
         this.#taken = await this.#chooseVersions(first, scan)
+        this.#names = new Set(this.#taken.keys())
         const files = new Map(Array.from(this.#taken, ([name, { entry }]) => [name, entry]))
         return { files, origin: null }
       }
       const quiet = pause(clock, QUIET_MS, signal)
-      await this.#readChanged(scan)
+      await this.#readChanged(finished)
       await quiet
       signal.throwIfAborted()
     }
@@ -116,18 +129,37 @@ export class FolderCapture implements Capture {
     }
   }
 
-  async #readChanged({ files }: FolderScan): Promise<void> {
+  async #readChanged(files: ReadonlyMap<string, FoundFile>): Promise<void> {
     const read = new Map<string, FileVersion>()
     await inParallel(files, FILES_AT_ONCE, async ([name, found]) => {
       const known = this.#read.get(name)
       try {
         const isKnown = known?.fileStat === found.fileStat
-        read.set(name, isKnown ? known : await this.#readVersion(name, found))
+        const version = isKnown ? known : await this.#readVersion(name, found)
+        read.set(name, version)
+        if (isKnown) this.#confirmed.add(version)
+        else if (known !== undefined) await this.#compare(name, known, version)
       } catch (error) {
         if (!isMissing(error)) throw this.#unreadable(error)
       }
     })
     this.#read = read
+  }
+
+  /** Finds out whether a file that has grown was appended to or written again. */
+  async #compare(name: string, before: FileVersion, version: FileVersion): Promise<void> {
+    const { layout } = this.#deps
+    const { size, hashes } = before.entry
+    const { path, entry } = version
+    if (!OF_LINES.test(name) || path === null || entry.size <= size) return
+    if (version.inode !== before.inode) return
+    const last = hashes.length - 1
+    const end = size === 0 ? null : await readFrom(path, blockRange(layout, name, size, last))
+    const isAppended = hashes.every(
+      (hash, index) => hash === (index === last ? end && hashOf(end) : entry.hashes[index]),
+    )
+    if (isAppended) this.#confirmed.add(version)
+    else this.#writes.handleRewrite(path)
   }
 
   async #readVersion(name: string, found: FoundFile): Promise<FileVersion> {
@@ -157,6 +189,7 @@ export class FolderCapture implements Capture {
       const last = this.#taken.get(name)
       if (this.#isSettled(name, scan)) {
         const isRewritten = read.footer === null && nowMs - read.readAtMs < REWRITE_PAUSE_MS_MAX
+        this.#confirmed.add(read)
         chosen.set(name, isRewritten && hasFooter(last) ? last : read)
         continue
       }
@@ -166,6 +199,16 @@ export class FolderCapture implements Capture {
       else if (first.files.has(name) && scan.files.has(name))
         chosen.set(name, { ...BEING_WRITTEN, fileStat: '', readAtMs: nowMs })
     }
+    // A new file may replace files that are gone. Then its table must not silently lack it.
+    const hasAllOld = [...(this.#names ?? [])].every((name) => scan.files.has(name))
+    for (const name of scan.files.keys()) {
+      if (this.#read.has(name)) continue
+      const last = this.#taken.get(name)
+      const mayWait = hasAllOld && this.#names?.has(name) === false
+      if (last !== undefined) chosen.set(name, last)
+      else if (!mayWait && first.files.has(name))
+        chosen.set(name, { ...BEING_WRITTEN, fileStat: '', readAtMs: nowMs })
+    }
     return chosen
   }
 
@@ -173,7 +216,7 @@ export class FolderCapture implements Capture {
   async #wholeLines(name: string, version: FileVersion): Promise<FileVersion | null> {
     const { layout } = this.#deps
     const { entry, path } = version
-    if (!OF_LINES.test(name) || entry.size === 0) return null
+    if (!OF_LINES.test(name) || entry.size === 0 || !this.#confirmed.has(version)) return null
     const index = blockAt(layout, name, entry.size - 1)
     const range = blockRange(layout, name, entry.size, index)
     const bytes = await readFrom(path, range)

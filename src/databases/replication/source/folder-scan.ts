@@ -8,7 +8,7 @@ import { type Dirent, realpathSync, statSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { lakePartFault } from '../../../engines/files/lake/lake-formats.ts'
-import { statOf } from '../../../engines/files/tables/file-stat.ts'
+import { type FileStat, statOf } from '../../../engines/files/tables/file-stat.ts'
 import {
   folderFault,
   isFolder,
@@ -27,6 +27,7 @@ export interface FoundFile {
   readonly path: string | null
   /** Differs after any change of the file. */
   readonly fileStat: string
+  readonly stat?: FileStat | null
   readonly fault?: FileFault
 }
 
@@ -78,7 +79,7 @@ export class FolderScan {
     for (const [name, path] of paths) {
       const stats = statSync(path, { throwIfNoEntry: false })
       if (stats !== undefined)
-        this.files.set(name, stats.isFile() ? { path, fileStat: fileStatOf(path) } : WITHHELD)
+        this.files.set(name, stats.isFile() ? { path, ...statsOf(path) } : WITHHELD)
     }
   }
 
@@ -120,12 +121,12 @@ export class FolderScan {
 
   #dataFile(entry: Dirent): FoundFile {
     const written = join(entry.parentPath, entry.name)
-    const fileStat = fileStatOf(written)
+    const { stat, fileStat } = statsOf(written)
     // Hashing finds the other faults of a plain file, once for each change.
-    if (entry.isFile() && fileStat !== '') return { path: written, fileStat }
+    if (entry.isFile() && fileStat !== '') return { path: written, stat, fileStat }
     try {
       const path = readableFile(this.root, written)
-      return { path, fileStat: `${fileStat} ${path}` }
+      return { path, stat, fileStat: `${fileStat} ${path}` }
     } catch (error) {
       return faulty(error as FileFault)
     }
@@ -162,8 +163,9 @@ function faulty(fault: FileFault): FoundFile {
   return { path: null, fileStat: fault.message, fault }
 }
 
-/** Empty for a file that is missing or out of reach. */
-function fileStatOf(path: string): string {
+/** `fileStat` is empty for a file that is missing or out of reach. */
+function statsOf(path: string): Required<Pick<FoundFile, 'stat' | 'fileStat'>> {
   const stat = statOf(path)
-  return stat === null ? '' : `${stat.ino} ${stat.size} ${stat.mtimeMs} ${stat.ctimeMs}`
+  const fileStat = stat === null ? '' : `${stat.ino} ${stat.size} ${stat.mtimeMs} ${stat.ctimeMs}`
+  return { stat, fileStat }
 }

@@ -1,17 +1,14 @@
 /** Reports that something may have changed in some folders. */
-import { type FSWatcher, statfsSync, watch } from 'node:fs'
+import { type FSWatcher, watch } from 'node:fs'
 import { join } from 'node:path'
 import type { Timer } from '../../../base/time/clock.ts'
+import { isOnSharedFileSystem } from '../../../engines/files/tables/open-writers.ts'
 import type { CaptureDeps } from './capture.ts'
 import type { FolderScan } from './folder-scan.ts'
 
 /** Watchers miss writes through other hard links, and a disk that is mounted over the folder. */
 const RESCAN_MS = 15_000
 const UNWATCHED_RESCAN_MS = 1_000
-/** NFS, SMB, CIFS, SMB2, FUSE, 9P and Ceph: changes that other hosts make reach no watcher. */
-const SHARED_FILE_SYSTEMS = [
-  0x6969, 0x517b, 0xff534d42, 0xfe534d42, 0x65735546, 0x01021997, 0x00c36400,
-]
 
 export class FolderWatch {
   readonly #deps: CaptureDeps
@@ -52,7 +49,8 @@ export class FolderWatch {
         this.#watchers.set(folder, { inode, watcher })
       }
       const isLink = root !== this.#deps.path
-      return !isLink && !SHARED_FILE_SYSTEMS.includes(statfsSync(root).type)
+      // Changes that other hosts make reach no watcher.
+      return !isLink && !isOnSharedFileSystem(root)
     } catch (error) {
       log.debug({ database, err: error }, 'a folder is scanned instead of watched')
       return false

@@ -6,8 +6,6 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { crc32 } from 'node:zlib'
 
 const BLOCK_BYTES = 2 ** 20
-/** Blocks that a quick check compares while a query waits. Longer files get a random sample. */
-const QUICK_BLOCKS_MAX = 8
 
 /** Checksums of the blocks of a file; the last block may be shorter. */
 export type ContentSums = readonly number[]
@@ -18,32 +16,17 @@ export async function sumContent(
   bytes: number,
   before: ContentSums = [],
 ): Promise<ContentSums> {
-  const blocks = range(before.length, blocksIn(bytes))
-  return [...before, ...(await sumBlocks(path, bytes, blocks))]
+  const sums = [...before]
+  for await (const sum of sumBlocks(path, bytes, before.length)) sums.push(sum)
+  return sums
 }
 
-/**
- * Whether the first `bytes` of a file still have the given checksums. For a long file, a quick
- * check compares only a sample of the blocks.
- */
-export async function hasContent(
-  path: string,
-  bytes: number,
-  sums: ContentSums,
-  extent: 'quick' | 'whole',
-): Promise<boolean> {
-  const count = blocksIn(bytes)
-  if (sums.length !== count) return false
-  const blocks =
-    extent === 'whole' || count <= QUICK_BLOCKS_MAX ? range(0, count) : someBlocks(count)
-  const found = await sumBlocks(path, bytes, blocks)
-  return found.every((sum, index) => sum === sums[blocks[index] ?? 0])
-}
-
-/** Picks one random block from each equal section of the file. */
-function someBlocks(count: number): number[] {
-  const stretch = count / QUICK_BLOCKS_MAX
-  return range(0, QUICK_BLOCKS_MAX).map((index) => Math.floor((index + Math.random()) * stretch))
+/** Whether the first `bytes` of a file still have the given checksums. Stops at a difference. */
+export async function hasContent(path: string, bytes: number, sums: ContentSums): Promise<boolean> {
+  if (sums.length !== blocksIn(bytes)) return false
+  let block = 0
+  for await (const sum of sumBlocks(path, bytes, 0)) if (sum !== sums[block++]) return false
+  return true
 }
 
 /** Returns the checksums of the whole blocks, which stay valid when the file grows. */
@@ -55,33 +38,24 @@ function blocksIn(bytes: number): number {
   return Math.ceil(bytes / BLOCK_BYTES)
 }
 
-function range(from: number, to: number): number[] {
-  return Array.from({ length: Math.max(0, to - from) }, (_, index) => from + index)
-}
-
 /** Reads each block while the checksum of the previous one is computed. */
-async function sumBlocks(
-  path: string,
-  bytes: number,
-  blocks: readonly number[],
-): Promise<number[]> {
+async function* sumBlocks(path: string, bytes: number, first: number): AsyncGenerator<number> {
   const file = await open(path)
+  const buffers = [Buffer.allocUnsafe(BLOCK_BYTES), Buffer.allocUnsafe(BLOCK_BYTES)] as const
+  const read = (block: number): Promise<Buffer> | null =>
+    block < blocksIn(bytes)
+      ? readBlock(file, buffers[block % 2 === 0 ? 0 : 1], block * BLOCK_BYTES, bytes)
+      : null
+  let next = read(first)
   try {
-    const buffers = [Buffer.allocUnsafe(BLOCK_BYTES), Buffer.allocUnsafe(BLOCK_BYTES)] as const
-    const read = (index: number): Promise<Buffer> | null => {
-      const block = blocks[index]
-      return block === undefined
-        ? null
-        : readBlock(file, buffers[index % 2 === 0 ? 0 : 1], block * BLOCK_BYTES, bytes)
+    for (let block = first; next !== null; block++) {
+      const content: Buffer = await next
+      next = read(block + 1)
+      yield crc32(content)
     }
-    const sums: number[] = []
-    for (let next = read(0); next !== null;) {
-      const block: Buffer = await next
-      next = read(sums.length + 1)
-      sums.push(crc32(block))
-    }
-    return sums
   } finally {
+    // The caller may stop while the next block is being read.
+    await Promise.allSettled([next])
     await file.close()
   }
 }

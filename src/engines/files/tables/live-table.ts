@@ -26,6 +26,10 @@ export class LiveTable {
   /** The record of a new state while it is being committed: a query may see either state. */
   incoming: TableRecord | null = null
   failure: Failure | null = null
+  /** Doubts about the files that a program was still writing at the last refresh. */
+  unfinished: readonly TableNotice[] = []
+  /** Counts the refreshes that have found such files. */
+  unfinishedRefreshes = 0
   /** The running refresh. Never rejects. */
   refreshing: Promise<void> | null = null
   refreshingSinceMs: number | null = null
@@ -56,11 +60,6 @@ export class LiveTable {
     this.#paths = files.files.map(({ name }) => join(root, name))
   }
 
-  /** Marks the record as outdated, because the file's content differs from what was read. */
-  handleOtherContent(): void {
-    if (this.record !== null) this.record = { ...this.record, files: [] }
-  }
-
   /** Records that the files are gone. `others` are the tables that exist now. */
   handleGone(others: Iterable<TableFiles>): void {
     const files = this.record?.files ?? this.#files?.files ?? []
@@ -69,6 +68,7 @@ export class LiveTable {
       other.files.some(({ name }) => names.includes(name)),
     )
     this.#files = null
+    this.unfinished = []
     this.#paths = []
     this.failure = {
       error: tableError(
@@ -102,6 +102,8 @@ export class LiveTable {
   isCurrent(wallMs: number, needs: 'rows' | 'columns' = 'rows'): boolean {
     const { record, failure } = this
     if (this.#files === null) return record === null
+    // A writer can close its file without changing it.
+    if (this.unfinished.length > 0) return false
     if (this.#files.problem !== null && failure === null) return false
     if (record === null && failure === null) return false
     if (record?.isEvicted === true && needs === 'rows') return false
@@ -170,7 +172,7 @@ export class LiveTable {
   /** The notices of one state of the table. Those that are doubts become warnings of queries. */
   noticesOf(record: TableRecord | null): TableNotice[] {
     const read = record === null ? [] : [...record.notices, ...typesOfMissingColumns(record)]
-    return [...read, ...(this.#files?.passedOver ?? [])]
+    return [...this.unfinished, ...read, ...(this.#files?.passedOver ?? [])]
   }
 
   report(): TableReport {

@@ -17,6 +17,7 @@ import { JudgedTable } from '../doubts/judged-table.ts'
 import { remedyForText, withTextNotices } from '../doubts/text-doubts.ts'
 import { statOf } from './file-stat.ts'
 import { LiveTable } from './live-table.ts'
+import type { WriterSearch } from './open-writers.ts'
 import { passedOverStep, withPassedOver } from './passed-over.ts'
 import { isYoung } from './settled-files.ts'
 import type { SheetTables } from './sheet-tables.ts'
@@ -41,6 +42,8 @@ export interface LiveTablesDeps {
   /** The cache file; null for an in-memory cache. */
   readonly cachePath: string | null
   readonly cacheBytesMax: number | null
+  /** Null if no other program writes the files, as at a follower. */
+  readonly writes: WriterSearch | null
   readonly store: Store
   readonly records: ReadonlyMap<string, TableRecord>
   readonly log: Log
@@ -140,6 +143,7 @@ export class LiveTables {
         const changed = all
           .filter(({ table, needs }) => !table.isCurrent(wallMs, needs))
           .map(({ table }) => table)
+          .filter((table) => !(waitingFor.has(table) && answersWithDoubt(table)))
         if (changed.length === 0 || this.#isGoodEnough(changed, wallMs, startMs))
           return new HeldTables(
             all.map(({ table }) => table),
@@ -342,12 +346,16 @@ export class LiveTables {
       return null
     const hash = createHash('sha256')
     const wallMs = Date.now()
-    for (const { name, paths } of this.#all())
+    for (const { name, paths, unfinished, unfinishedRefreshes } of this.#all()) {
+      if (unfinished.length > 0) return null
+      // A cached result with the warning about a write must not outlive that write.
+      if (unfinishedRefreshes > 0) hash.update(`${unfinishedRefreshes}/`)
       for (const path of paths) {
         const stat = statOf(path)
         if (stat === null || isYoung(stat, wallMs, VERSION_SETTLED_MS)) return null
         hash.update(`${name}/${stat.ino}/${stat.size}/${stat.mtimeMs}/${stat.ctimeMs}/`)
       }
+    }
     // Cached results carry the warnings about these files.
     for (const { passedOver = [] } of this.#listed.values())
       for (const { message } of passedOver) hash.update(message)
@@ -362,6 +370,12 @@ export class LiveTables {
 
 function isSettled(table: LiveTable, record: TableRecord): boolean {
   return table.record === record && table.refreshing === null
+}
+
+/** Whether a refresh has left rows or an error for a table whose files are still being written. */
+function answersWithDoubt({ unfinished, refreshing, record, failure }: LiveTable): boolean {
+  const hasRows = record !== null && record.isEvicted !== true
+  return unfinished.length > 0 && refreshing === null && (hasRows || failure !== null)
 }
 
 function withNeed(tables: readonly LiveTable[], needs: Wanted['needs']): Wanted[] {

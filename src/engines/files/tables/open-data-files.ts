@@ -13,6 +13,7 @@ import { NO_MACROS } from '../../duckdb/statements/function-lookup.ts'
 import { type CacheFile, openCacheFile } from '../cache/cache-file.ts'
 import { FolderListing } from './folder-listing.ts'
 import { LiveTables } from './live-tables.ts'
+import { watchWriters } from './open-writers.ts'
 import { type Listing, SheetTables } from './sheet-tables.ts'
 import { formatOf, stemOf, tableName, type TableFiles } from './table-files.ts'
 import { TableDoubts } from './table-doubts.ts'
@@ -64,6 +65,7 @@ export async function openDataFiles(
       cachePath: cache.path,
       cacheBytesMax: options.cacheBytesMax ?? null,
       serveStaleMs: options.serveStaleMs ?? null,
+      writes: isFollowed ? null : watchWriters(Date.now()),
       store,
       records: await store.load(settings, { hasMoved: isFollowed }),
       log,

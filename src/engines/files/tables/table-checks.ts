@@ -1,12 +1,7 @@
-/**
- * Background work on tables: comparing the whole of a file that has grown, and hashing the rows of
- * Parquet files. It takes at most a tenth of the time.
- */
+/** Hashes the rows of Parquet files in the background. That takes at most a tenth of the time. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { hasContent } from '../cache/content-sums.ts'
 import { isSameStat } from './file-stat.ts'
 import type { LiveTable } from './live-table.ts'
-import type { Growth } from '../cache/table-record.ts'
 import type { Store } from '../cache/table-store.ts'
 
 const REST_RATIO = 9
@@ -18,13 +13,6 @@ export class TableChecks {
 
   constructor(store: Store) {
     this.#store = store
-  }
-
-  /** Marks the table for a full read if the old part of its file has changed after all. */
-  compare(table: LiveTable, path: string, { bytes, content }: Growth): void {
-    this.#run(table, async () => {
-      if (!(await hasContent(path, bytes, content, 'whole'))) table.handleOtherContent()
-    })
   }
 
   /** Finds the digest of a table that is read in place. */

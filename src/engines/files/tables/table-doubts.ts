@@ -36,10 +36,14 @@ export class TableDoubts {
     return `${step} ${whereSettingsGo(this.#database, table)}`
   }
 
-  #isOpen(table: string, { isDoubt, kind }: TableNotice): boolean {
+  accepts(table: string, kind: string): boolean {
     const kinds = TEXT_KINDS.includes(kind) ? TEXT_KINDS : [kind]
     const { accept = [] } = this.#settings.get(table) ?? {}
-    return isDoubt === true && !kinds.some((same) => accept.includes(same))
+    return kinds.some((same) => accept.includes(same))
+  }
+
+  #isOpen(table: string, { isDoubt, kind }: TableNotice): boolean {
+    return isDoubt === true && !this.accepts(table, kind)
   }
 
   #nextStep(table: string, { kind, nextStep }: TableNotice): string {

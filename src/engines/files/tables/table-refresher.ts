@@ -1,7 +1,7 @@
 /** Reads the files of a table into the cache when they have changed. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MeshError } from '../../../base/errors.ts'
-import type { TableSettings } from '../../file-tables.ts'
+import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import type { Log } from '../../../base/log.ts'
 import {
   EngineThreads,
@@ -9,23 +9,28 @@ import {
   threadsForQueries,
 } from '../../duckdb/connections/engine-threads.ts'
 import type { CacheSpace } from '../cache/cache-space.ts'
-import { type ContentSums, sumContent } from '../cache/content-sums.ts'
+import { type ContentSums, hasContent, sumContent, wholeBlocks } from '../cache/content-sums.ts'
 import { handleAppended } from '../doubts/judged-table.ts'
-import { compareGrowing, grownFile, type Growing, isOnlyTouched } from './file-growth.ts'
+import { isAppendedTo, isOnlyTouched } from './file-growth.ts'
 import { type FileStat, isSameStat, statOf } from './file-stat.ts'
 import { TableChecks } from './table-checks.ts'
 import { cacheError, checkedPath, isCacheFull, tableError } from './table-errors.ts'
 import type { LiveTable } from './live-table.ts'
+import type { WriterSearch } from './open-writers.ts'
+import type { TableDoubts } from './table-doubts.ts'
+import { BEING_WRITTEN, type FoundFiles, type Listed, TableWrites } from './table-writes.ts'
 import { isYoung, type FileStats, SETTLE_MS, settledStats } from './settled-files.ts'
 import { isReadInPlace, type TableFiles } from './table-files.ts'
 import { settingsOfTable } from './table-settings.ts'
-import { READ_RULES, type TableRecord } from '../cache/table-record.ts'
+import { growthOf, READ_RULES, type TableRecord } from '../cache/table-record.ts'
 import type { MadeTable, ReadRequest, Store } from '../cache/table-store.ts'
 
 export interface RefresherDeps {
   readonly database: string
   readonly root: string
   readonly settings: Readonly<Record<string, TableSettings>>
+  readonly doubts: TableDoubts
+  readonly writes: WriterSearch | null
   readonly store: Store
   /** Null for an in-memory cache, which DuckDB bounds. */
   readonly space: CacheSpace | null
@@ -50,6 +55,7 @@ export class TableRefresher {
   readonly #threads = readerThreads.share()
   readonly #closing = new AbortController()
   readonly #running = new Set<Promise<void>>()
+  readonly #writes = new WeakMap<LiveTable, TableWrites>()
 
   constructor(deps: RefresherDeps) {
     this.#deps = deps
@@ -104,37 +110,56 @@ export class TableRefresher {
 
   async #refresh(table: LiveTable): Promise<void> {
     const { signal } = this.#closing
-    let stats: FileStats | null = null
+    let found: FoundFiles | null = null
     try {
       if (table.files === null) {
         await this.#drop(table)
         return
       }
-      await this.#threads.run(signal, () =>
-        engineThreads.run(signal, async () => {
-          for (let reads = 1; ; reads++) {
-            // The folder may have been listed again since the refresh was asked for.
-            const { files, paths } = table
-            if (files === null) break
-            if (files.problem !== null) throw tableError(files.problem)
-            const growing = compareGrowing(table)
-            stats = await settledStats(paths, { isText: files.format === 'text' })
-            if (await this.#read(table, files, stats, growing, reads)) break
-          }
-        }),
-      )
+      for (let reads = 1; ; reads++) {
+        // The folder may have been listed again since the refresh was asked for.
+        const { files, paths } = table
+        if (files === null) break
+        found = null
+        if (files.problem !== null) throw tableError(files.problem)
+        const settled = (found = await this.#settle(table, { files, paths }))
+        if (settled.unfinished.length > 0) {
+          table.unfinished = settled.unfinished
+          table.unfinishedRefreshes++
+        }
+        if (settled.keepsRows) break
+        const read = (): Promise<boolean> => this.#read(table, files, settled, reads)
+        if (await this.#threads.run(signal, () => engineThreads.run(signal, read))) break
+      }
       if (table.paths.length > 0) table.failure = null
     } catch (error) {
-      if (!signal.aborted) await this.#handleFailure(table, stats, error)
+      const [write] = found?.unfinished ?? []
+      const cause = write === undefined ? error : unreadableYet(write, error)
+      if (!signal.aborted) await this.#handleFailure(table, found?.stats ?? null, cause)
     }
+    // The doubts about an earlier state stay until the table has left that state.
+    table.unfinished = found?.unfinished ?? []
+  }
+
+  async #settle(table: LiveTable, listed: Listed): Promise<FoundFiles> {
+    const { writes: search, doubts } = this.#deps
+    const { format } = listed.files
+    const canBeCut = format === 'text' || format === 'json'
+    if (search === null || !canBeCut || doubts.accepts(table.name, BEING_WRITTEN)) {
+      this.#writes.delete(table)
+      const stats = await settledStats(listed.paths, { isText: format === 'text' })
+      return { stats, isAppended: null, unfinished: [], keepsRows: false }
+    }
+    const writes = this.#writes.get(table) ?? new TableWrites(table, search)
+    this.#writes.set(table, writes)
+    return await writes.settle(listed, this.#closing.signal)
   }
 
   /** Returns false when the files must be read once more. */
   async #read(
     table: LiveTable,
     files: TableFiles,
-    stats: FileStats,
-    growing: Growing | null,
+    { stats, isAppended }: FoundFiles,
     reads: number,
   ): Promise<boolean> {
     try {
@@ -152,7 +177,8 @@ export class TableRefresher {
         readAtMs: Date.now(),
       })
       if (await this.#keep(table, stats)) return true
-      if (await this.#append(table, stats, growing, request, recordOf)) return true
+      const hasGrown = isAppended ?? (await isAppendedTo(table, stats))
+      if (hasGrown === true && (await this.#append(table, stats, request, recordOf))) return true
       if (await this.#update(table, stats, request, recordOf)) return true
       await this.#make(table, stats, request, recordOf)
       return true
@@ -187,25 +213,24 @@ export class TableRefresher {
   async #append(
     table: LiveTable,
     stats: FileStats,
-    growing: Growing | null,
     request: ReadRequest,
     recordOf: RecordOf,
   ): Promise<boolean> {
     const { store, space } = this.#deps
-    const grown = grownFile(table, stats, growing)
-    if (grown === null) return false
-    const { growth, path, isSame, content } = grown
+    const growth = growthOf(table.record, stats)
+    const [path] = table.paths
+    if (growth === null || path === undefined) return false
+    const known = wholeBlocks(growth.content, growth.bytes)
+    const content = await sumContent(path, bytesOf(stats), known)
     await space?.make(bytesOf(stats) - growth.bytes)
     await free(table)
-    const appended = await store.append(
-      request,
-      growth.record,
-      async (made) => (table.incoming = (await isSame) ? recordOf(made, await content) : null),
-    )
+    const appended = await store.append(request, growth.record, async (made) => {
+      await this.#checkUnchanged(table, stats, null)
+      return (table.incoming = recordOf(made, content))
+    })
     if (appended === null) return false
     handleAppended(growth.record, appended)
     table.record = appended
-    this.checks.compare(table, path, growth)
     return true
   }
 
@@ -230,7 +255,7 @@ export class TableRefresher {
     if (unchanged.size === 0) return false
     await space?.make(bytesOf(stats.filter((_, index) => !isKept[index])))
     const updated = await store.update(request, record, unchanged, async (made) => {
-      checkUnchanged(table.paths, stats)
+      await this.#checkUnchanged(table, stats, null)
       await free(table)
       table.incoming = recordOf(made, null)
       return table.incoming
@@ -258,12 +283,30 @@ export class TableRefresher {
           ),
       isOneText && path !== undefined ? sumContent(path, bytesOf(stats)) : null,
     ])
-    checkUnchanged(table.paths, stats)
+    await this.#checkUnchanged(table, stats, content)
     const record = recordOf(made, content)
     await free(table)
     table.incoming = record
     await store.publish(table.name, record)
     table.record = record
+  }
+
+  /**
+   * @param content the checksums that the table's only file had before the read, if they are known
+   * @throws `CHANGED` unless the files are as they were before the read, or were appended to
+   */
+  async #checkUnchanged(
+    table: LiveTable,
+    stats: FileStats,
+    content: ContentSums | null,
+  ): Promise<void> {
+    const { files, paths } = table
+    const pairs = paths.map((path, index) => [stats[index] ?? null, statOf(path)] as const)
+    if (!pairs.every(([before, after]) => isSameOrLonger(before, after))) throw CHANGED
+    if (files === null || pairs.every(([before, after]) => isSameStat(before, after))) return
+    if (this.#writes.get(table)?.hasNewWrite({ files, paths }) === true) throw CHANGED
+    const [path = ''] = paths
+    if (content !== null && !(await hasContent(path, bytesOf(stats), content))) throw CHANGED
   }
 
   #request(table: LiveTable, files: TableFiles): ReadRequest {
@@ -326,10 +369,13 @@ async function free(table: LiveTable): Promise<void> {
   if (table.isHeld) await Promise.race([table.untilFree(), sleep(PUBLISH_WAIT_MS)])
 }
 
-/** @throws `CHANGED` unless the files are as they were before the read, or longer */
-function checkUnchanged(paths: readonly string[], stats: FileStats): void {
-  if (!paths.every((path, index) => isSameOrLonger(stats[index] ?? null, statOf(path))))
-    throw CHANGED
+/** Blames the unfinished write, and not the content, for a file that cannot be read. */
+function unreadableYet({ file }: TableNotice, error: unknown): unknown {
+  if (!(error instanceof MeshError) || isCacheFull(error)) return error
+  return tableError({
+    message: `${file} is still being written, and its table cannot be read yet: ${error.message}`,
+    nextStep: 'Try again when the writer has finished.',
+  })
 }
 
 function isSameOrLonger(before: FileStat | null, after: FileStat | null): boolean {

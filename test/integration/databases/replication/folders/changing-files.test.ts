@@ -1,5 +1,15 @@
 /** Takes states of files while they change, and builds them as a follower does. */
-import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
@@ -159,6 +169,41 @@ describe('a Parquet file that is rewritten', () => {
     slot = new Slot(join(folder, 'new'), FOLDER)
     expect(await follow(await follow())).toEqual([])
     expect(String(copied('t.parquet'))).toBe('PAR1')
+  })
+})
+
+describe.runIf(process.platform === 'linux')('a file that its writer has open', () => {
+  beforeEach(async () => {
+    writeFileSync(at('t.csv'), 'n\n1\n2\n')
+    await follow()
+  })
+
+  it('stays at its old version until it is closed, while a log goes on', async () => {
+    const [file, log] = [openSync(at('t.csv'), 'w'), openSync(at('log.csv'), 'a')]
+    for (const part of ['', 'n\n3\n', '4\n5\n']) {
+      writeSync(file, part)
+      writeSync(log, '1\n')
+      expect(await follow()).toEqual([])
+      expect(String(copied('t.csv'))).toBe('n\n1\n2\n')
+      expect(copied('log.csv')).toEqual(readFileSync(at('log.csv')))
+      expect(capture.isHeldBack('shop/t.csv')).toBe(true)
+    }
+    for (const fd of [file, log]) closeSync(fd)
+    await follow()
+    expect(String(copied('t.csv'))).toBe('n\n3\n4\n5\n')
+  })
+
+  it('arrives when it is complete if it is new, and has a stand-in if it replaces a file', async () => {
+    const file = openSync(at('u.csv'), 'w')
+    writeSync(file, 'n\n1\n')
+    await follow()
+    expect(existsSync(slot.pathOf('shop/u.csv'))).toBe(false)
+    rmSync(at('t.csv'))
+    await follow()
+    expect(standIn('u.csv')).toContain('is being written')
+    closeSync(file)
+    await follow()
+    expect(String(copied('u.csv'))).toBe('n\n1\n')
   })
 })
 

@@ -74,6 +74,7 @@ describe('queries that wait for data files', () => {
       cachePath: null,
       cacheBytesMax: null,
       serveStaleMs: null,
+      writes: null,
       store,
       records: new Map(),
       log: silentLog,

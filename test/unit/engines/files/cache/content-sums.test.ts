@@ -24,25 +24,25 @@ describe('the sums of a file', () => {
     const known = wholeBlocks(before, 4_500_000)
     expect([before.length, known.length]).toEqual([5, 4])
     expect(await sumContent(path, 5_000_000, known)).toEqual(await sumContent(path, 5_000_000))
-    expect(await hasContent(path, 4_500_000, before, 'quick')).toBe(true)
+    expect(await hasContent(path, 4_500_000, before)).toBe(true)
     for (const at of [0, 2_500_000, 4_499_999]) {
       const changed = Buffer.from(bytes)
       changed[at] = 0
       await writeFile(path, changed)
-      expect(await hasContent(path, 4_500_000, before, 'quick'), String(at)).toBe(false)
+      expect(await hasContent(path, 4_500_000, before), String(at)).toBe(false)
     }
     await writeFile(path, bytes)
     await truncate(path, 4_000_000)
-    expect(await hasContent(path, 4_500_000, before, 'quick')).toBe(false)
+    expect(await hasContent(path, 4_500_000, before)).toBe(false)
   })
 
-  it('of a long file are compared in part at first, then as a whole', async () => {
+  it('of a long file are compared as a whole', async () => {
     const bytes = Buffer.alloc(2 ** 21 * 40, 'x')
     await writeFile(path, bytes)
     const sums = await sumContent(path, bytes.length)
-    expect(await hasContent(path, bytes.length, sums, 'quick')).toBe(true)
+    expect(await hasContent(path, bytes.length, sums)).toBe(true)
     bytes[2 ** 21 * 20] = 0
     await writeFile(path, bytes)
-    expect(await hasContent(path, bytes.length, sums, 'whole')).toBe(false)
+    expect(await hasContent(path, bytes.length, sums)).toBe(false)
   })
 })

@@ -1,0 +1,62 @@
+/** Finds the data files of a source that a program is still writing, which followers must not get. */
+import type { Timer } from '../../../base/time/clock.ts'
+import { DELTA_LOG } from '../../../engines/files/lake/lake-formats.ts'
+import { FileWrites, type UnfinishedWrite } from '../../../engines/files/tables/file-writes.ts'
+import { watchWriters } from '../../../engines/files/tables/open-writers.ts'
+import type { CaptureDeps } from './capture.ts'
+import type { FolderScan } from './folder-scan.ts'
+
+/** No watcher reports that a file was closed, or has rested. */
+const RECHECK_MS = 1_000
+
+export class FolderWrites {
+  readonly #deps: CaptureDeps
+  /** Null for a DuckDB file. */
+  readonly #writes: FileWrites | null
+  #unfinished = new Map<string, UnfinishedWrite>()
+  #recheck: Timer | null = null
+
+  constructor(deps: CaptureDeps) {
+    const { layout, clock, signal } = deps
+    this.#deps = deps
+    this.#writes = layout.kind === 'duckdb' ? null : new FileWrites(watchWriters(clock.wallMs()))
+    signal.addEventListener('abort', () => this.#recheck?.cancel())
+  }
+
+  check({ files }: FolderScan): void {
+    const { clock, signal, onChange } = this.#deps
+    if (this.#writes === null) return
+    const watched = [...files].flatMap(([name, { path, stat = null }]) =>
+      path === null || showsItsEnd(name) ? [] : { name, path, stat },
+    )
+    const writes = this.#writes.check(watched, clock.wallMs())
+    this.#unfinished = new Map(
+      watched.flatMap(({ name, path }) => {
+        const write = writes.get(path)
+        return write === undefined ? [] : [[name, write]]
+      }),
+    )
+    this.#recheck?.cancel()
+    if (writes.size > 0 && !signal.aborted) this.#recheck = clock.setTimer(RECHECK_MS, onChange)
+  }
+
+  isUnfinished(name: string): boolean {
+    return this.#unfinished.has(name)
+  }
+
+  /** Whether an unfinished write may end so soon that a state should wait for it. */
+  get mayEndSoon(): boolean {
+    const wallMs = this.#deps.clock.wallMs()
+    return [...this.#unfinished.values()].some(({ waitUntilMs }) => wallMs < waitUntilMs)
+  }
+
+  /** Reports that the old part of a file has changed, although the file has grown. */
+  handleRewrite(path: string): void {
+    this.#writes?.handleRewrite(path, this.#deps.clock.wallMs())
+  }
+}
+
+/** A Parquet file is complete when it has its footer, and a commit of Delta Lake when it appears. */
+function showsItsEnd(name: string): boolean {
+  return /\.parquet$/i.test(name) || name.includes(`/${DELTA_LOG}/`)
+}
