@@ -1,4 +1,4 @@
-/** Finds the data files of a source that a program is still writing, which followers must not get. */
+/** Finds the data files that a program is still writing, which followers must not get yet. */
 import type { Timer } from '../../../base/time/clock.ts'
 import { DELTA_LOG } from '../../../engines/files/lake/lake-formats.ts'
 import { FileWrites, type UnfinishedWrite } from '../../../engines/files/tables/file-writes.ts'
@@ -56,7 +56,7 @@ export class FolderWrites {
   }
 }
 
-/** A Parquet file is complete when it has its footer, and a commit of Delta Lake when it appears. */
+/** A Parquet file is complete when it has its footer, and a Delta commit when it appears. */
 function showsItsEnd(name: string): boolean {
   return /\.parquet$/i.test(name) || name.includes(`/${DELTA_LOG}/`)
 }

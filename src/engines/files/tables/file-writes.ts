@@ -134,12 +134,16 @@ function noteChange(seen: Seen, stat: FileStat, wallMs: number): void {
   if (!isSameStat(before, stat)) {
     // The clock of a file server may be ahead or behind.
     seen.changedAtMs = Math.max(seen.seenAtMs, Math.min(stat.ctimeMs, wallMs))
+    // An append sets the time of a file a moment before its size.
+    const mayBeAppending = seen.hasLogger || seen.wasAppended || write !== null
+    const isRewritten = stat.size < before.size || (stat.size === before.size && !mayBeAppending)
     if (stat.ino !== before.ino) seen.write = begin('new', stat, 0, wallMs)
-    else if (stat.size <= before.size && write?.kind !== 'rewritten')
+    else if (isRewritten && write?.kind !== 'rewritten')
       seen.write = begin('rewritten', stat, before.size, wallMs)
     else if (write === null) seen.write = begin('grown', stat, before.size, wallMs)
-    else if (stat.size <= before.size) write.growth = 'none'
-    else write.growth = isSlow(stat.size - before.size, wallMs - seen.seenAtMs) ? 'slow' : 'fast'
+    else if (isRewritten) write.growth = 'none'
+    else if (stat.size > before.size)
+      write.growth = isSlow(stat.size - before.size, wallMs - seen.seenAtMs) ? 'slow' : 'fast'
   }
   seen.stat = stat
   seen.seenAtMs = wallMs

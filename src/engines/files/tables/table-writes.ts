@@ -108,7 +108,7 @@ export class TableWrites {
 function noticeOf(file: string, keepsRows: boolean): TableNotice {
   return {
     kind: BEING_WRITTEN,
-    message: `${file} is still being written, so the table has ${keepsRows ? 'the rows of an earlier version' : 'only the rows written so far'}.`,
+    message: `The file is still being written, so the table has ${keepsRows ? 'the rows of an earlier version' : 'only the rows written so far'}.`,
     nextStep:
       'Try again when the writer has finished. Write exports under a name with a leading dot and rename them, and open logs in append mode.',
     file,

@@ -123,6 +123,18 @@ const CASES: ReadonlyArray<readonly [string, readonly Step[], Parameters<typeof 
 ]
 
 describe('the end of a write', () => {
+  it('does not take the new time of an open log for a rewrite', () => {
+    const files = new Map([[1, { isAppendOnly: false, size: 9 }]])
+    const writes = new FileWrites({
+      start: { files, wallMs: 0 },
+      findWriters: () => ({ files, covers: () => true }),
+    })
+    for (const atMs of [1, 2]) {
+      const stat = { ino: 1, size: 9, mtimeMs: atMs, ctimeMs: atMs }
+      expect(writes.check([{ path: 't', stat }], atMs).size).toBe(0)
+    }
+  })
+
   for (const [name, steps, options] of CASES)
     it(name, () => {
       expect(play(steps, options)).toEqual(steps.map(([, , , expected]) => expected))
