@@ -6,6 +6,7 @@
  * that outline. An outline never refuses a statement: where it fails, the written text decides.
  */
 import duckdb from '@duckdb/node-bindings'
+import { checkNesting } from '../../../sql/nesting.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Access } from '../../engine.ts'
 import { cancelledError } from '../../engine-errors.ts'
@@ -238,6 +239,7 @@ export class StatementClassifier implements Classifier {
     const known = this.#bySql.get(sql)
     if (known !== undefined) return known
     try {
+      checkNesting(sql)
       const outline = outlineSql(sql)
       if (outline.values > VALUES_MAX) throw tooManyValues(outline.values)
       const changes = this.#changes
