@@ -32,6 +32,8 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
     database: string,
     mayBeShared?: boolean,
   ) => Promise<AskedPosition | null>
+  /** Whether a peer's node is known to have stopped, unlike one that merely does not answer. */
+  readonly hasStopped?: (peerId: string) => boolean
   /** Asks a peer for the position of its primary's last commit. Never rejects. */
   readonly askCommitted: (peerId: string, database: string) => Promise<string | null>
   /** Asks a peer how far its copy has got. Never rejects. */

@@ -540,6 +540,7 @@ export class Database {
 
   #follow({ engine: { failover }, postgres }: LocalCopy): void {
     failover?.followPosition((peerId) => this.questions.position(peerId))
+    failover?.followPrimarySilence?.(() => this.questions.isSilent())
     failover?.followWriter?.(() => this.hasWriter())
     if (postgres === null) return
     postgres.askCommits = (question) => this.questions.commitsFor(question)

@@ -7,6 +7,7 @@ import type { MemberEvent } from '../mesh/membership/core/types.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { ReceivedMessage } from '../mesh/messages/types.ts'
+import { followStoppedNodes } from './copies/stopped-nodes.ts'
 import { Databases, type DatabasesDeps } from './databases.ts'
 import type { Engines } from './local/open-engines.ts'
 import type { DatabasesOptions } from './options.ts'
@@ -70,6 +71,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     },
     roundTripMsTo: (peerId) => latency.health.latencyTo(peerId) ?? undefined,
     askPosition: (primary, database, mayBeShared) => positions.ask(primary, database, mayBeShared),
+    hasStopped: followStoppedNodes(mesh, membership.members),
     askCommitted: (peerId, database) => positions.askCommitted(peerId, database),
     askShown: (peerId, database) => positions.askShown(peerId, database),
     askInTime: (peerId, database) => positions.askInTime(peerId, database),

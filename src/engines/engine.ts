@@ -107,6 +107,8 @@ export interface FailoverServer {
   followSilence?(unlessSilent: UnlessSilent): void
   /** `hasWriter` tells whether any server takes the writes of the database. */
   followWriter?(hasWriter: () => boolean): void
+  /** `isSilent` tells whether the link may be cut, if the primary does not report its position. */
+  followPrimarySilence?(isSilent: () => boolean): void
   handlePrimary(state: PrimaryState): void
   /** `ask` finds a recent position of the primary in use, or the present one at a given node. */
   followPosition(ask: (peerId?: string) => Promise<AskedPosition | null>): void

@@ -50,6 +50,17 @@ export class PrimaryQuestions {
     return await askPosition({ ...primary, peerId: asked }, this.#copies.name, peerId === undefined)
   }
 
+  /**
+   * Whether the link to the primary may be cut, given that `position` has got no answer. False if
+   * there is another explanation: the primary's node has stopped, or its server refuses this node.
+   */
+  isSilent(): boolean {
+    const peerId = this.answering() ?? this.#writer.inUse?.peerId
+    if (peerId === undefined || peerId === this.#deps.self.peerId) return false
+    const listed = this.#copies.listedAt(peerId)
+    return !(listed?.isRefusing ?? this.#deps.hasStopped?.(peerId) ?? false)
+  }
+
   async commitsFor(question: CommitQuestion): Promise<Commits | null> {
     const peerId = this.answering()
     return peerId === undefined

@@ -3,6 +3,8 @@
  * it. Routing treats it like the copy at a peer, with its address in place of a PeerId. It is not
  * announced, and no address is ever learned from a peer.
  */
+import pg from 'pg'
+import { codeOf } from '../../engines/postgres/error-fields.ts'
 import { notStarted } from '../../base/errors.ts'
 import { waitAtMost, type Clock } from '../../base/time/clock.ts'
 import type { AskedPosition } from '../../engines/engine.ts'
@@ -34,6 +36,12 @@ export class ListedServer extends LocalCopy<PostgresEngine> {
       isStopped: watch.state.isStopped === true,
       wal: watch.wal,
     }
+  }
+
+  /** Whether the server or its host has refused the node's last login, and so can be reached. */
+  get isRefusing(): boolean {
+    const { state, cause } = this.engine.watch
+    return !state.ready && (cause instanceof pg.DatabaseError || codeOf(cause) === 'ECONNREFUSED')
   }
 
   override get roundTripMs(): number | null {

@@ -38,7 +38,7 @@ export interface PostgresEngine extends QueryEngine, KindSource, Omit<ServerMemb
   readonly kind: 'postgres'
   onChange(listener: () => void): () => void
   readonly failover: FailoverServer
-  readonly watch: Pick<ServerWatch, 'state' | 'wal' | 'poll'>
+  readonly watch: Pick<ServerWatch, 'state' | 'wal' | 'poll' | 'cause'>
   lagMs(): number | null
   /** The shortest recent round trip to the server; null before its first answer. */
   readonly roundTripMs: number | null

@@ -20,6 +20,7 @@ export class PostgresFailover implements FailoverServer {
   #askPosition: (peerId?: string) => Promise<AskedPosition | null> = () => Promise.resolve(null)
   unlessSilent: UnlessSilent = (ask) => ask()
   hasWriter: () => boolean = () => true
+  isPrimarySilent: () => boolean = () => false
   readonly history = new HistoryCheck({
     watch: () => this.#watch(),
     writers: () => this.#primary.writers ?? [],
@@ -90,6 +91,10 @@ export class PostgresFailover implements FailoverServer {
 
   followWriter(hasWriter: () => boolean): void {
     this.hasWriter = hasWriter
+  }
+
+  followPrimarySilence(isSilent: () => boolean): void {
+    this.isPrimarySilent = isSilent
   }
 
   followSilence(unlessSilent: UnlessSilent): void {

@@ -155,6 +155,7 @@ export class Engine implements PostgresEngine {
       citus: this.#citus,
       history: this.failover.history,
       primaryPosition: () => this.failover.askPosition(),
+      isPrimarySilent: () => this.failover.isPrimarySilent(),
       isPrimaryMissing: () => this.failover.isPrimaryMissing,
       lacksWriter: () => !this.failover.hasWriter(),
       onPoll: () => this.#followServer(),

@@ -3,7 +3,7 @@
 import type { ReplicaReading } from './core/freshness.ts'
 import { parseLsn } from '../../query-protocol/core/position.ts'
 
-export interface ServerReading extends Omit<ReplicaReading, 'primary'> {
+export interface ServerReading extends Omit<ReplicaReading, 'primary' | 'isPrimarySilent'> {
   readonly isPrimary: boolean
   /** False if the server refuses the WAL functions, so that only its role is known. */
   readonly hasPositions: boolean

@@ -40,6 +40,8 @@ export interface ServerWatchDeps extends WatchOwner {
 export interface WatchOwner {
   /** Position of the primary in use; null when it cannot be asked. */
   readonly primaryPosition: () => Promise<AskedPosition | null>
+  /** Whether the link to the primary may be cut, if `primaryPosition` gets no answer. */
+  readonly isPrimarySilent?: () => boolean
   /** The database has no primary that works, so that this server may be promoted any moment. */
   readonly isPrimaryMissing: () => boolean
   /** Whether no server takes the writes, even if none was ever known. */
@@ -119,6 +121,7 @@ export class ServerWatch {
   readonly #deps: ServerWatchDeps
   #state = DOWN
   #freshness = new Freshness()
+  #lastReading: ServerReading | null = null
   /** The replica's position at the last poll. */
   #replayed = 0n
   /** A primary's insert position, or a replica's replay position and when it was first seen. */
@@ -362,13 +365,14 @@ export class ServerWatch {
     if (this.#state.role === 'primary') return null
     const asked = await this.#deps.primaryPosition()
     const position = asked === null ? null : readPosition(asked.position)
-    return asked === null || position === null || position.system !== this.#state.report?.system
-      ? null
-      : {
-          position: position.lsn,
-          timeline: position.timeline,
-          askedAtMs: performance.now() - asked.ageMs,
-        }
+    if (asked === null || position === null || position.system !== this.#state.report?.system)
+      return null
+    const askedAtMs = performance.now() - asked.ageMs
+    const primary = { position: position.lsn, timeline: position.timeline, askedAtMs }
+    // The poll may have gone on without this answer.
+    if (this.#lastReading !== null && !receivesOlderTimeline(this.#lastReading, primary))
+      this.#freshness.handleAnswer(primary)
+    return primary
   }
 
   #read(reading: ServerReading, primary: PrimaryReading | null): ServerState {
@@ -378,8 +382,14 @@ export class ServerWatch {
     if (isPrimary || !hasPositions || (before !== null && before.system !== lineage?.system))
       this.#freshness = new Freshness()
     const isFollowing = hasReceiver && !receivesOlderTimeline(reading, primary)
+    this.#lastReading = reading
     if (!isPrimary && hasPositions)
-      this.#freshness.handleReading(nowMs, { ...reading, hasReceiver: isFollowing, primary })
+      this.#freshness.handleReading(nowMs, {
+        ...reading,
+        hasReceiver: isFollowing,
+        primary,
+        isPrimarySilent: primary === null && this.#deps.isPrimarySilent?.() === true,
+      })
     const { history } = this.#deps
     // Under load a replica is ahead of a position that was read before its own. One that is ahead
     // of a later position has another history.

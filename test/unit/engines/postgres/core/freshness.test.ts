@@ -14,6 +14,50 @@ const reading: ReplicaReading = {
   primary: null,
 }
 
+describe('the staleness of a replica whose receiver notices nothing', () => {
+  const quiet = { ...reading, receiverSilentMs: 9_000 }
+  const silent = { ...quiet, isPrimarySilent: true }
+  function afterAnswer(): Freshness {
+    const freshness = new Freshness()
+    const primary = { position: 100n, askedAtMs: 1_000 }
+    freshness.handleAnswer(primary)
+    freshness.handleReading(1_000, { ...reading, primary })
+    return freshness
+  }
+
+  it('grows once the primary is silent, even if a replica before it sends keepalives', () => {
+    const freshness = afterAnswer()
+    freshness.handleReading(10_000, silent)
+    expect(freshness.stalenessMs(10_000)).toBe(9_000)
+    freshness.handleReading(31_000, { ...silent, receiverSilentMs: 0 })
+    expect(freshness.stalenessMs(31_000)).toBe(30_000)
+  })
+
+  it('stays low while commits arrive from a silent primary', () => {
+    const freshness = afterAnswer()
+    freshness.handleReading(10_000, { ...silent, commitAgeMs: 40 })
+    expect(freshness.stalenessMs(10_000)).toBe(40)
+  })
+
+  it('stays low at a quiet primary whose node has stopped, or has never answered', () => {
+    const [stopped, unasked] = [afterAnswer(), new Freshness()]
+    stopped.handleReading(10_000, quiet)
+    unasked.handleReading(10_000, silent)
+    expect([stopped.stalenessMs(10_000), unasked.stalenessMs(10_000)]).toEqual([0, 0])
+  })
+
+  it('follows answers that come after their reading, as from a far primary', () => {
+    const freshness = afterAnswer()
+    freshness.handleReading(10_100, silent)
+    freshness.handleAnswer({ position: 100n, askedAtMs: 10_000 })
+    expect(freshness.stalenessMs(10_200)).toBe(200)
+    freshness.handleAnswer({ position: 120n, askedAtMs: 10_600 })
+    expect(freshness.stalenessMs(10_800)).toBe(800)
+    freshness.handleReading(11_300, { ...silent, received: 120n, replayed: 120n })
+    expect([freshness.stalenessMs(11_300), freshness.lagMs(11_300)]).toEqual([700, 0])
+  })
+})
+
 describe('the lag of a replica', () => {
   it('is unknown without any proof, and never 0', () => {
     const freshness = new Freshness()
