@@ -64,8 +64,11 @@ export interface ClientSession {
   handleDrained(): void
   /** The bytes that the client lacks of a message. No other can follow until it has them. */
   readonly missingBytes?: number
-  /** Cancels the running statement, for a cancel request with this session's key. */
-  cancel(): void
+  /**
+   * Cancels the running statement, for a cancel request with this session's key. If the request has
+   * to travel, returns a promise that resolves when the server has it, or after a timeout.
+   */
+  cancel(): Promise<void> | void
   /** Waits for the end of the current transaction, at most until the signal aborts. */
   drain(signal: AbortSignal): Promise<void>
   /** Ends the session once its connection is ending, and rolls back an open transaction. */

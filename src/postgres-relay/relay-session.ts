@@ -507,14 +507,14 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     this.#exchange.handleDrained()
   }
 
-  cancel(): void {
+  cancel(): Promise<void> | undefined {
     this.leavePlainWay()
     const { translator, backend, sent } = this.#exchange
     const isRunning = !translator.isQuiet && translator.isReady
     this.#waits.isCancelled = this.#state !== 'idle' && (!isRunning || translator.isBatchOpen)
     this.#waits.abort()
     sent.isCancelled = isRunning
-    if (isRunning) backend.link?.cancel()
+    return isRunning ? backend.link?.cancel() : undefined
   }
 
   async drain(signal: AbortSignal): Promise<void> {

@@ -1,4 +1,5 @@
 /** What read-rescue.ts may ask of a session, and do to it. */
+import { background } from '../base/background.ts'
 import type { ReportFields } from '../postgres-protocol/wire/server-messages.ts'
 import { Effect } from '../engines/postgres/statements/code-map.ts'
 import type { Backend } from './backend.ts'
@@ -92,7 +93,7 @@ export function rescuedSession(
       keepLastval()
       return owner.handleSetback({ setback: 'trouble', ...(report && { report }) })
     },
-    cancel: () => backend.link?.cancel(),
+    cancel: () => background(backend.link?.cancel()),
     pass: (bytes, isSpent) => {
       pass(bytes)
       if (!isSpent || backend.link === null || !translator.isIdle) return

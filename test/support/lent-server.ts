@@ -19,6 +19,8 @@ export class LentLink implements ServerLink {
   /** Whether `write` returns true. */
   takesMore = true
   discards = 0
+  /** Resolves when the server has a cancel request. */
+  cancelArrival = Promise.resolve()
 
   constructor(receiver: LinkReceiver) {
     this.receiver = receiver
@@ -47,8 +49,9 @@ export class LentLink implements ServerLink {
     this.calls.push('resume')
   }
 
-  cancel(): void {
+  cancel(): Promise<void> {
     this.calls.push('cancel')
+    return this.cancelArrival
   }
 
   park(): void {

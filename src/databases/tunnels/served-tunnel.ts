@@ -98,11 +98,17 @@ export class ServedTunnel implements TunnelHandler {
     } else if (kind === TunnelKind.release) {
       this.#free()
       this.#inTurn(() => this.#giveBack())
-    } else if (kind === TunnelKind.cancel && this.#taken !== null) this.#link?.cancel()
+    } else if (kind === TunnelKind.cancel && this.#taken !== null)
+      background(this.#cancel(this.#taken), this.#fail)
     else if (kind === TunnelKind.pin && this.#taken !== null) {
       if (body[0] === 1) this.#link?.pin()
       else this.#link?.unpin()
     }
+  }
+
+  async #cancel(taken: TakeBody): Promise<void> {
+    await this.#link?.cancel()
+    if (this.#taken === taken) this.#stream.send(tunnelFrame(TunnelKind.cancelled))
   }
 
   #inTurn(step: () => Promise<void>): void {
@@ -189,6 +195,7 @@ export class ServedTunnel implements TunnelHandler {
           ...(link.state.isDirect && { isDirect: true }),
           ...(link.state.allowsLongReads && { allowsLongReads: true }),
           ...(link.state.database !== null && { database: link.state.database }),
+          confirmsCancel: true,
           mayPin: link.mayPin(),
           isForSession: link.isForSession,
           ...(take.role !== undefined && { user: take.role.user, isPooled: true }),

@@ -39,6 +39,8 @@ export const TunnelKind = {
   pin: 8,
   /** The server reports a change of `ServerBody`. Nodes up to version 0.5 do not know it. */
   server: 9,
+  /** The server reports that PostgreSQL has a `cancel`. Nodes up to version 0.8 do not send it. */
+  cancelled: 10,
 } as const
 
 export interface TakeBody {
@@ -74,6 +76,8 @@ export interface TakenBody {
   readonly isDirect?: boolean
   readonly allowsLongReads?: boolean
   readonly database?: DatabaseIdentity
+  /** Whether the peer answers each `cancel` with `cancelled`. */
+  readonly confirmsCancel?: boolean
 }
 
 /** The facts about a server that may change while a session has its connection. */
@@ -133,7 +137,7 @@ export function takenFrame(taken: TakenBody): Buffer {
 
 export function readTaken(body: Buffer): TakenBody {
   const { id, reported, processId, mayPin, isForSession, user, ...flags } = readObject(body)
-  const { isPooled, isSingleUse, isShared, isDirect, allowsLongReads } = flags
+  const { isPooled, isSingleUse, isShared, isDirect, allowsLongReads, confirmsCancel } = flags
   const { name, oid } = fieldsOf(flags['database'])
   const entries = Object.entries(typeof reported === 'object' && reported !== null ? reported : {})
   return {
@@ -147,6 +151,7 @@ export function readTaken(body: Buffer): TakenBody {
     ...(isShared === true && { isShared }),
     ...(isDirect === true && { isDirect }),
     ...(allowsLongReads === true && { allowsLongReads }),
+    ...(confirmsCancel === true && { confirmsCancel }),
     ...(typeof name === 'string' && typeof oid === 'string' && { database: { name, oid } }),
     reported: new Map(
       entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),

@@ -1,6 +1,7 @@
 /** A session's use of a tunnel: a connection at the peer, which it keeps between transactions. */
 import { background, guarded, type Ending } from '../../base/background.ts'
-import type { Clock, Timer } from '../../base/time/clock.ts'
+import { type Clock, type Timer, waitAtMost } from '../../base/time/clock.ts'
+import { CancelBarrier } from '../../engines/postgres/links/cancel-barrier.ts'
 import type {
   LinkLoss,
   LinkReceiver,
@@ -18,6 +19,12 @@ const PARKED_IF_SCARCE_MS = 1_000
 /** While others wait, a session has this long for its next transaction, until its turn ends. */
 const GRACE_MS = 2
 const TURN_MS = 50
+/** Timeout for the confirmation of a cancel request. The peer waits 4 s for its server. */
+const CANCEL_WAIT_MS = 5_000
+/** An older peer confirms nothing. Its request gets this long, unless a statement fails by it. */
+const OLDER_CANCEL_WAIT_MS = 2_000
+/** The SQLSTATE field in the error of a cancelled statement. */
+const CANCELLED_FIELD = Buffer.from('\0C57014\0')
 
 interface TunnelLinkDeps extends TunnelStream {
   readonly receiver: LinkReceiver
@@ -41,6 +48,9 @@ export class TunnelLink implements ServerLink {
   isWanted: boolean
   /** A cancel request may be in flight, so the connection must not pass to another session. */
   isCancelled = false
+  #cancels: CancelBarrier | null = null
+  /** Each ends the wait for a cancel request, oldest first. */
+  readonly #unconfirmed: Array<() => void> = []
   /** The connection has left the peer's pool. Older peers take it back only at a release. */
   wasPinned = false
   readonly isForSession: boolean
@@ -68,6 +78,10 @@ export class TunnelLink implements ServerLink {
   write(messages: Buffer): boolean {
     // The stream may serve another session by now.
     if (this.#isOver) return true
+    return this.#cancels?.isClosed === true ? this.#cancels.hold(messages) : this.#send(messages)
+  }
+
+  #send(messages: Buffer): boolean {
     const { stream } = this.#deps
     if (stream.send(tunnelFrame(TunnelKind.data, messages))) return true
     const resumed = stream.drained().then(
@@ -88,10 +102,38 @@ export class TunnelLink implements ServerLink {
     this.#deps.stream.resume()
   }
 
-  cancel(): void {
-    if (this.#isOver) return
+  cancel(): Promise<void> {
+    if (this.#isOver) return Promise.resolve()
     this.isCancelled = true
-    this.#deps.stream.send(tunnelFrame(TunnelKind.cancel))
+    this.#cancels ??= new CancelBarrier({
+      cancel: () => this.#sendCancel(),
+      write: (messages) => this.#send(messages),
+      handleDrained: () => this.receiver.handleDrained(),
+      fail: this.#deps.fail,
+    })
+    return this.#cancels.cancel()
+  }
+
+  async #sendCancel(): Promise<void> {
+    const { stream, clock, taken } = this.#deps
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const confirms = taken.confirmsCancel === true
+    this.#unconfirmed.push(resolve)
+    stream.send(tunnelFrame(TunnelKind.cancel))
+    await waitAtMost(clock, confirms ? CANCEL_WAIT_MS : OLDER_CANCEL_WAIT_MS, promise)
+    // A confirmation that comes late must find its own request, and not the next one.
+    if (!confirms && this.#unconfirmed[0] === resolve) this.#unconfirmed.shift()
+  }
+
+  /** The peer's server has the oldest cancel request. */
+  handleCancelled(): void {
+    this.#unconfirmed.shift()?.()
+  }
+
+  handleData(bytes: Buffer): void {
+    const isAwaited = this.#unconfirmed.length > 0 && this.#deps.taken.confirmsCancel !== true
+    if (isAwaited && bytes.includes(CANCELLED_FIELD)) this.handleCancelled()
+    this.receiver.handleData(bytes)
   }
 
   park(): void {
@@ -188,6 +230,8 @@ export class TunnelLink implements ServerLink {
 
   #end(): void {
     this.#isOver = true
+    this.#cancels?.clear()
+    for (const endWait of this.#unconfirmed.splice(0)) endWait()
     this.#deps.slot.release()
     this.#timer?.cancel()
     this.#parkedUntilMs = null

@@ -144,13 +144,14 @@ export class Tunnel implements TunnelHandler, Asking {
 
   handleData(bytes: Buffer): void {
     // Data that arrives after a release is dropped.
-    this.#link?.receiver.handleData(bytes)
+    this.#link?.handleData(bytes)
   }
 
   handleControl(kind: number, body: Buffer): void {
     if (kind === TunnelKind.taken) this.#handleTaken(readTaken(body))
     else if (kind === TunnelKind.failure) this.#handleFailure(readFailure(body))
     else if (kind === TunnelKind.wanted) this.#link?.handleWanted()
+    else if (kind === TunnelKind.cancelled) this.#link?.handleCancelled()
     else if (kind === TunnelKind.server && this.#link !== null)
       Object.assign(this.#link.state, readServerBody(body))
   }

@@ -70,7 +70,8 @@ export class EngineSession implements ClientSession {
   }
 
   cancel(): void {
-    this.#work.cancel()
+    // Between statements there is nothing to cancel, and a cursor of the last one must stay open.
+    if (!this.#machine.isQuiet) this.#work.cancel()
   }
 
   async drain(signal: AbortSignal): Promise<void> {

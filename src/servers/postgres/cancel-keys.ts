@@ -34,7 +34,8 @@ export interface FoundSession extends Pick<KeyHolder, 'role'> {
 
 interface Entry {
   readonly key: Buffer
-  readonly cancel: () => void
+  /** Resolves when the session's server has the request. Never rejects. */
+  readonly cancel: () => Promise<void>
   readonly holder: KeyHolder | undefined
 }
 
@@ -57,7 +58,7 @@ export class CancelKeys {
   }
 
   /** Registers a session. `minor` is the minor version of the client's protocol. */
-  add(minor: number, cancel: () => void, holder?: KeyHolder): CancelKey {
+  add(minor: number, cancel: Entry['cancel'], holder?: KeyHolder): CancelKey {
     do this.#lastOffset = (this.#lastOffset + 1) % IDS
     while (this.#sessions.has(this.#firstId + this.#lastOffset))
     const processId = this.#firstId + this.#lastOffset
@@ -77,14 +78,17 @@ export class CancelKeys {
     return { role: session.holder.role, key: session.key.toString('hex') }
   }
 
-  /** Cancels if the key is right, and returns whether it is. All wrong keys take equally long. */
-  cancel({ processId, key }: CancelKey, ends = false): boolean {
+  /**
+   * Cancels, and resolves when the session's server has the request. Returns null for a wrong key.
+   * All wrong keys take equally long.
+   */
+  cancel({ processId, key }: CancelKey, ends = false): Promise<void> | null {
     const session = this.#sessions.get(processId)
     const isRight = timingSafeEqual(digest(key), digest(session?.key ?? Buffer.alloc(0)))
-    if (session === undefined || !isRight) return false
-    if (ends) session.holder?.end()
-    else session.cancel()
-    return true
+    if (session === undefined || !isRight) return null
+    if (!ends) return session.cancel()
+    session.holder?.end()
+    return Promise.resolve()
   }
 }
 

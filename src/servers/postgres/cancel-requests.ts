@@ -5,7 +5,7 @@
 import { MeshError } from '../../base/errors.ts'
 import type { SignalTarget } from '../../postgres-relay/inspection.ts'
 import { Semaphore } from '../../base/semaphore.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../../base/time/clock.ts'
 import { type CancelKey, CancelKeys, mayBeOf } from './cancel-keys.ts'
 import type { AskPeer } from './peer-questions.ts'
 
@@ -13,6 +13,10 @@ const FORWARDED_MAX = 16
 const WAITING_MAX = 256
 /** Questions for `pg_cancel_backend()`. A peer takes 8 requests, and logins need some. */
 const SIGNALS_MAX = 2
+/** Answers to peers that wait for a server at once. They, too, count among the 8 requests. */
+const WAITING_ANSWERS_MAX = 2
+/** A peer waits 2 s for its answer. */
+const ANSWER_WAIT_MS = 1_500
 /** A wrong key keeps its slot this long, which allows 64 guesses a second among 2^32 keys. */
 const WRONG_KEY_MS = 250
 /** Longest key of the protocol. */
@@ -33,17 +37,20 @@ export class CancelRequests {
   readonly #slots = new Semaphore({ slots: FORWARDED_MAX, waitingMax: WAITING_MAX })
   // The limit of client connections bounds this queue.
   readonly #signalSlots = new Semaphore({ slots: SIGNALS_MAX, waitingMax: Infinity })
+  #waitingAnswers = 0
 
   constructor(deps: CancelRequestsDeps) {
     this.#deps = deps
     this.keys = new CancelKeys(deps.peerId)
   }
 
-  /** Resolves when the session has the request, or the request is dropped. */
+  /** Resolves when the session's server has the request, or the request is dropped. */
   async deliver(request: CancelKey): Promise<void> {
     const { peers, ask, clock } = this.#deps
     const { processId, key } = request
-    if (this.keys.cancel(request) || key.length > KEY_BYTES_MAX || this.#slots.isFull) return
+    const delivered = this.keys.cancel(request)
+    if (delivered !== null) return await delivered
+    if (key.length > KEY_BYTES_MAX || this.#slots.isFull) return
     const owners = peers().filter((peerId) => mayBeOf(peerId, processId))
     if (owners.length === 0) return
     const release = await this.#slots.acquire()
@@ -51,6 +58,20 @@ export class CancelRequests {
     const answers = await Promise.all(owners.map((peerId) => ask(peerId, question)))
     if (answers.some(({ isCancelled }) => isCancelled)) release()
     else clock.setTimer(WRONG_KEY_MS, release)
+  }
+
+  /**
+   * Takes a request that a peer has passed on, and returns whether its key is right. An answer that
+   * cannot wait for the server is safe too: the session's link holds later statements back.
+   */
+  async handleForwarded(request: CancelKey, ends: boolean): Promise<boolean> {
+    const delivered = this.keys.cancel(request, ends)
+    if (delivered === null) return false
+    if (this.#waitingAnswers === WAITING_ANSWERS_MAX) return true
+    this.#waitingAnswers++
+    await waitAtMost(this.#deps.clock, ANSWER_WAIT_MS, delivered)
+    this.#waitingAnswers--
+    return true
   }
 
   /** Finds the session that has got this number at its login. @throws MeshError */
@@ -69,7 +90,9 @@ export class CancelRequests {
     const found = this.keys.find(database, processId)
     if (found === null) return null
     const request = { processId, key: Buffer.from(found.key, 'hex') }
-    return { role: found.role, signal: (ends) => Promise.resolve(this.keys.cancel(request, ends)) }
+    const signal = async (ends: boolean): Promise<boolean> =>
+      (await this.keys.cancel(request, ends)) !== null
+    return { role: found.role, signal }
   }
 
   async #findAt(peerId: string, database: string, processId: number): Promise<SignalTarget | null> {

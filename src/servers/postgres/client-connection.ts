@@ -447,6 +447,10 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.#performAll(effects)
   }
 
+  async #cancel(): Promise<void> {
+    await this.#session?.cancel()
+  }
+
   async #begin(login: Login, minor: number): Promise<void> {
     const { services, admit, openSession } = this.#deps
     const refusal = admit(this, login)
@@ -464,7 +468,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     if (this.#isEnding) return
     const { processId, key } = services.cancels.keys.add(
       minor,
-      guarded(() => this.#session?.cancel(), this.#fail),
+      () => this.#cancel().catch((error: unknown) => reportUnexpected(error, this.#fail)),
       { database: login.database, role: this.#role?.user ?? null, end: () => this.terminate() },
     )
     this.#processId = processId

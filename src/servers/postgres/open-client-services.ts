@@ -133,7 +133,8 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
     if (question?.ask === 'cancel' || question?.ask === 'end') {
       // The key is the permission to cancel, as at the port for clients.
       const request = { ...question, key: Buffer.from(question.key, 'hex') }
-      return { ...NO_ANSWER, isCancelled: cancels.keys.cancel(request, question.ask === 'end') }
+      const isCancelled = await cancels.handleForwarded(request, question.ask === 'end')
+      return { ...NO_ANSWER, isCancelled }
     }
     if (question === null || !permissions.allows('queries', [from])) return NO_ANSWER
     // Listed servers are not offered to peers.

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { Session } from '../../conformance/dialect/session.ts'
+import { sendCancel } from '../../support/processes/cancel-request.ts'
 import { shopUrlAt } from '../../support/processes/followed-shop.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
 
@@ -67,6 +68,28 @@ it('refuses a list of values that could not be cancelled, and names a way that w
   expect(refusal).toMatchObject({ code: '54000', message: expect.stringContaining('200000') })
   const asText = `SELECT 1 WHERE 7 IN (SELECT unnest(string_to_array('${ids}', ','))::bigint)`
   expect((await session.require(asText)).rows).toEqual([['1']])
+})
+
+it.each([
+  ['(', ')'],
+  ['[', ']'],
+  ['{a: ', '}'],
+  ['CASE WHEN true THEN ', ' END'],
+  ['NOT ', ''],
+  ['- ', ''],
+])('refuses 200,000 nested levels of %s before DuckDB parses them', async (open, close) => {
+  const sql = `SELECT ${open.repeat(200_000)}1${close.repeat(200_000)}`
+  const refusal = await (await at(primary)).ask(sql)
+  expect(refusal).toMatchObject({ code: '54000', message: expect.stringContaining('nested') })
+})
+
+it('keeps a cursor open after a cancel request between two statements', async () => {
+  const client = new pg.Client(await shopUrlAt(primary))
+  await client.connect()
+  onTestFinished(() => client.end())
+  await client.query('BEGIN READ ONLY; DECLARE c CURSOR FOR SELECT generate_series(1, 1000000)')
+  await sendCancel(client)
+  expect((await client.query('MOVE 900000 IN c')).rowCount).toBe(900_000)
 })
 
 it.each(["set_config('app.tenant', 'e', false)", 'pg_backend_pid()', 'txid_current()'])(

@@ -116,7 +116,10 @@ export abstract class ScriptedPool {
         connection.receive(messages)
         return true
       },
-      cancel: () => void (connection.isCancelled = connection.input.length > 0),
+      cancel: () => {
+        connection.isCancelled = connection.input.length > 0
+        return Promise.resolve()
+      },
       park: () => void (loan.isParked = this.loans.has(loan)),
       unpark: () => {
         const { isParked } = loan

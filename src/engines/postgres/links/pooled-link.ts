@@ -6,15 +6,21 @@ import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { background, guarded } from '../../../base/background.ts'
 import { writeTo } from '../../../base/streams/direct-socket.ts'
+import { waitAtMost } from '../../../base/time/clock.ts'
+import { systemClock } from '../../../base/time/system-clock.ts'
 import { cut } from '../connections/query-run.ts'
 import type { SocketUser } from '../connections/server-session.ts'
 import type { ClientPool } from '../pool/client-pool.ts'
 import type { PooledConnection } from '../pool/pooled-connection.ts'
 import type { Holder } from '../pool/server-budget.ts'
+import { CancelBarrier } from './cancel-barrier.ts'
 import type { ServerLife } from './server-life.ts'
 import type { LinkLoss, LinkReceiver, LinkState, LoginLender, ServerLink } from './server-link.ts'
 import { resetLink } from './reset-link.ts'
 import { Turn } from '../pool/core/turn.ts'
+
+/** A cancel request that the server has not confirmed by then no longer holds up its session. */
+const CANCEL_WAIT_MS = 4_000
 
 export interface PooledLinkDeps {
   readonly server: ServerLife
@@ -69,8 +75,8 @@ export class PooledLink implements ServerLink, Holder, SocketUser {
   #isDue = false
   /** The connection closes when the session gives it up. */
   #isRetired = false
-  /** Cancel requests in flight, which would hit the connection's next user. */
-  #cancelling = 0
+  /** Null until the session cancels a statement on this connection. */
+  #cancels: CancelBarrier | null = null
   /** Time since which the server has been seen waiting for the client; null while it works. */
   #quietSinceMs: number | null = null
 
@@ -142,6 +148,7 @@ export class PooledLink implements ServerLink, Holder, SocketUser {
     if (this.#isOver) return true
     this.#quietSinceMs = null
     this.#isUsed = true
+    if (this.#cancels?.isClosed === true) return this.#cancels.hold(messages)
     return writeTo(this.#socket, messages)
   }
 
@@ -157,10 +164,23 @@ export class PooledLink implements ServerLink, Holder, SocketUser {
     this.#socket.resume()
   }
 
-  cancel(): void {
-    if (this.#isOver) return
-    this.#cancelling++
-    background(this.#deps.cancel(this.on).finally(() => this.#cancelling--))
+  cancel(): Promise<void> {
+    if (this.#isOver) return Promise.resolve()
+    this.#cancels ??= new CancelBarrier({
+      cancel: () => this.#sendCancel(),
+      write: (messages) => writeTo(this.#socket, messages),
+      handleDrained: () => this.handleDrained(),
+      fail: (error) => this.receiver.handleUnexpected?.(error),
+    })
+    return this.#cancels.cancel()
+  }
+
+  async #sendCancel(): Promise<void> {
+    const [cancels, request] = [this.#cancels, { isConfirmed: false }]
+    const sent = this.#deps.cancel(this.on).then((isSent) => (request.isConfirmed = isSent))
+    await waitAtMost(systemClock, CANCEL_WAIT_MS, sent)
+    // The request may yet arrive, so the session leaves the connection as soon as it can.
+    if (!request.isConfirmed && this.#cancels === cancels) this.retire()
   }
 
   park(): void {
@@ -308,7 +328,10 @@ export class PooledLink implements ServerLink, Holder, SocketUser {
     on.session.handOver(null)
     on.holder = null
     // A late cancel request or notification would reach the next user.
-    const isSpent = this.#cancelling > 0 || this.#isPinned || (this.isSingleUse && this.#isUsed)
+    const isCancelling = this.#cancels?.isClosed === true
+    const isSpent = isCancelling || this.#isPinned || (this.isSingleUse && this.#isUsed)
+    this.#cancels?.clear()
+    this.#cancels = null
     if (state === 'broken') pool.abandon(on, this.isBusy, () => cancel(on))
     else if (isSpent || this.#isRetired || this.#socket.destroyed) pool.release(on, 'broken')
     else if (state === 'dirty') resetLink(on, nextSettings, (outcome) => pool.release(on, outcome))

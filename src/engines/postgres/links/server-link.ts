@@ -161,8 +161,11 @@ export interface ServerLink {
   write(messages: Buffer): boolean
   pause(): void
   resume(): void
-  /** Asks the server to cancel the running statement. */
-  cancel(): void
+  /**
+   * Asks the server to cancel the running statement. Resolves when the server has the request, or
+   * after a timeout, and never rejects. Later writes reach the server only then.
+   */
+  cancel(): Promise<void>
   /** The session is between two transactions. Others may have the connection after its turn. */
   park(): void
   /** Takes the parked connection back. Returns false if another caller has it. */

@@ -191,7 +191,7 @@ export class ServerLinks {
       const { isDirect, backendPid, slot } = link.on
       if (!isDirect || !blocked.has(backendPid) || link.detach()) continue
       const waits = pool.budget.wanting(slot).map(({ first }) => first?.sinceMs ?? Infinity)
-      if (link.isBusy && Math.min(...waits) < overdueMs) link.cancel()
+      if (link.isBusy && Math.min(...waits) < overdueMs) background(link.cancel())
     }
   }
 

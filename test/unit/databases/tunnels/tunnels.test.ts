@@ -9,6 +9,8 @@ import {
   readTake,
   takenFrame,
   TUNNEL_PROTOCOL,
+  tunnelFrame,
+  TunnelKind,
 } from '../../../../src/databases/tunnels/tunnel-frames.ts'
 import { ServerMessages } from '../../../../src/postgres-protocol/wire/server-messages.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
@@ -165,12 +167,61 @@ describe('a session with the PostgreSQL server of a peer', () => {
     server.answer(Buffer.from('one, two'))
     await settle()
     expect(receiver.received).toBe('one, two')
-    link.cancel()
+    await link.cancel()
     link.pin()
     link.unpin()
     await settle()
     expect(server.calls).toEqual(['cancel', 'pin', 'unpin'])
   })
+
+  it('waits for the server to have a cancel request, and so does its next statement', async () => {
+    const { link, server } = await open().take()
+    const arrival = Promise.withResolvers<void>()
+    server.cancelArrival = arrival.promise
+    const cancelled = vi.fn()
+    void link.cancel().then(cancelled)
+    link.write(Buffer.from('next'))
+    await settle()
+    expect([server.calls, server.sent, cancelled.mock.calls]).toEqual([['cancel'], '', []])
+    arrival.resolve()
+    await settle()
+    expect([server.sent, cancelled.mock.calls.length]).toEqual(['next', 1])
+  })
+
+  it.each(['a cancelled statement', 'a timeout'])(
+    'takes %s for the confirmation that an older peer does not send',
+    async (end) => {
+      const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes: 1_000 })
+      const [clock, seen] = [new VirtualClock(), { bytes: '' }]
+      const streams = {
+        open: (_peerId: string, protocol: string) =>
+          protocol === TUNNEL_PROTOCOL
+            ? Promise.resolve(memoryStreamPair({ windowBytes: 1_000, pieceBytes: 1_000 }).a)
+            : Promise.reject(UNKNOWN_PROTOCOL),
+        openDirect: () => Promise.resolve(a),
+      }
+      b.onBytes((bytes) => {
+        if (seen.bytes === '') b.send(takenFrame({ id: 1, reported: new Map() }))
+        seen.bytes += Buffer.from(bytes).toString()
+      })
+      const link = await new Tunnels({ streams, log, nameOf: String, clock }).take(
+        'db2',
+        { database: 'sales', access: 'read' },
+        new HeldReceiver(),
+        new AbortController().signal,
+      )
+      const cancelled = link.cancel()
+      link.write(Buffer.from('next'))
+      await settle()
+      expect(seen.bytes).not.toContain('next')
+      const error = new ServerMessages().error({ S: 'ERROR', C: '57014', M: 'cancelled' }).take()
+      if (end === 'a timeout') clock.advance(2_000)
+      else b.send(tunnelFrame(TunnelKind.data, error))
+      await cancelled
+      await settle()
+      expect(seen.bytes).toContain('next')
+    },
+  )
 
   it('learns whether the replica allows long reads', async () => {
     const { link, server } = await open().take()
