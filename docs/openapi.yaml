@@ -1762,6 +1762,12 @@ components:
                 ready: { type: boolean },
                 lagMs: { type: number, description: Absent for a primary and if unknown. },
                 mayCancelReads: { const: true, description: A replica that may cancel long reads. },
+                otherSettings:
+                  {
+                    type: array,
+                    items: { type: string },
+                    description: Settings for which reads avoid the replica.,
+                  },
                 isListed: { const: true, description: A server of a URL with `servers=all`. },
                 beside: { $ref: '#/components/schemas/PeerBeside' },
               }

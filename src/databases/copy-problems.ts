@@ -2,7 +2,12 @@
 import { formatDuration } from '../base/core/duration-text.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import type { Copy } from './copies/copy.ts'
-import type { AvoidedCopy } from './copies/core/trouble.ts'
+import {
+  describeTrouble,
+  nextStepFor,
+  settingsTrouble,
+  type AvoidedCopy,
+} from './copies/core/trouble.ts'
 import type { Database } from './database.ts'
 import type { CopyProblemView, ReplicaReadsView } from './views.ts'
 
@@ -54,7 +59,19 @@ export function avoidedProblem(
   peerId: string,
 ): CopyProblemView | null {
   const copy = avoided?.at(database, peerId) ?? null
-  return copy && problemOfAvoided(copy)
+  return copy === null
+    ? settingsProblem(database.copyAt(peerId)?.otherSettings)
+    : problemOfAvoided(copy)
+}
+
+/** Names the settings for which reads avoid a replica, also while nobody reads. */
+export function settingsProblem(settings: readonly string[] | undefined): CopyProblemView | null {
+  const trouble = settingsTrouble(settings)
+  if (trouble === undefined) return null
+  return {
+    reason: `it ${describeTrouble(trouble)}, so reads avoid it`,
+    nextStep: nextStepFor(trouble),
+  }
 }
 
 export function problemOfAvoided({ reason, nextStep }: AvoidedCopy): CopyProblemView {

@@ -14,6 +14,7 @@ import {
   lagProblem,
   ORPHANED_REASON,
   avoidedProblem,
+  settingsProblem,
   stayBeside,
   type Avoided,
 } from './copy-problems.ts'
@@ -233,6 +234,7 @@ export class DatabaseViews {
       engine,
       ready: database.copyAt(peerId)?.ready === true,
       ...cancelsOf(offer),
+      ...(offer?.server?.otherSettings && { otherSettings: offer.server.otherSettings }),
       ...(lagMs === null ? {} : { lagMs }),
     }
   }
@@ -368,6 +370,8 @@ function serverProblem(
 ): Assessment | null {
   if (offer !== null && isWaitingPrimary(peerId, offer)) return waiting
   const refused = database.refusedPrimary(peerId)
+  const settings = settingsProblem(offer?.server?.otherSettings)
+  if (settings !== null) return { status: 'degraded', reason: settings.reason }
   if (refused === null)
     return offer?.server?.isOrphaned !== true
       ? null

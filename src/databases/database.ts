@@ -65,7 +65,7 @@ export class Database {
   epoch = 0
   /** Undefined until somebody asks in this epoch. */
   #listedPrimary: ListedServer | null | undefined
-  readonly #kinds = new Map<string, Pick<Copy, 'engineKind' | 'isPrimary'>>()
+  readonly #kinds = new Map<string, Pick<Copy, 'engineKind' | 'isPrimary' | 'otherSettings'>>()
   #unsubscribe: (() => void) | undefined
   #unready: { readonly atMs: number; readonly reasons: Promise<readonly string[]> } | null = null
 
@@ -206,10 +206,14 @@ export class Database {
   }
 
   /** Like `copyAt`, for those who count each statement. It is worked out once in an epoch. */
-  kindAt(peerId: string): Pick<Copy, 'engineKind' | 'isPrimary'> {
+  kindAt(peerId: string): Pick<Copy, 'engineKind' | 'isPrimary' | 'otherSettings'> {
     let kind = this.#kinds.get(peerId)
     if (kind === undefined) {
-      kind = { engineKind: this.engineKindAt(peerId), isPrimary: this.isPrimaryAt(peerId) }
+      kind = {
+        engineKind: this.engineKindAt(peerId),
+        isPrimary: this.isPrimaryAt(peerId),
+        otherSettings: this.copyAt(peerId)?.otherSettings ?? [],
+      }
       this.#kinds.set(peerId, kind)
     }
     return kind
@@ -543,6 +547,7 @@ export class Database {
     failover?.followWriter?.(() => this.hasWriter())
     if (postgres === null) return
     postgres.askCommits = (question) => this.questions.commitsFor(question)
+    postgres.defaults.primary = () => this.questions.defaults()
     postgres.lasting = (position) => this.reads.standbys.lasting(position)
   }
 

@@ -196,6 +196,8 @@ export interface DatabaseCopyView extends Pick<NodeView, 'isListed' | 'beside' |
   readonly ready: boolean
   /** See `NodeView.lagMs`. Absent for a primary, and if unknown. */
   readonly lagMs?: number
+  /** Some settings for which reads avoid the PostgreSQL replica at a node; otherwise absent. */
+  readonly otherSettings?: readonly string[]
 }
 
 export interface NodesView {

@@ -21,8 +21,9 @@ import { runWeek } from './week/main.ts'
 const usage = `npm run lab -- parity [flags]
 
 Runs a seeded day of an application directly at a PostgreSQL primary, and through a node whose two
-replicas lag, stall, restart and vanish. Then one is promoted. The node may add no error and change
-no answer, and must move ${MOVED_PERCENT_MIN} % of the short reads in each window of ten seconds.
+replicas have other defaults, and lag, stall, restart and vanish. Then one is promoted. The node may
+add no error and change no answer, and must move ${MOVED_PERCENT_MIN} % of the short reads in each window of
+ten seconds.
 PG_BIN names the folder of PostgreSQL's programs.
 
   --seed N           the first seed (1); without --seeds, the only one

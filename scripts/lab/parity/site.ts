@@ -13,6 +13,11 @@ import type { Target } from './session.ts'
 
 /** PostgreSQL's defaults, which TestServer lowers, and room for the prepared transactions. */
 const DEFAULTS = ['max_connections = 100', 'max_wal_senders = 10', 'max_prepared_transactions = 3']
+/** Each replica has defaults of its own, so that they also differ after one is promoted. */
+const REPLICA_DEFAULTS = [
+  ["timezone = 'Asia/Tokyo'", "datestyle = 'ISO, DMY'", 'extra_float_digits = 0', 'work_mem = 8MB'],
+  ["timezone = 'America/Lima'", "intervalstyle = 'iso_8601'", "bytea_output = 'escape'"],
+]
 const CATCH_UP_MS = 5000
 const CALM_PERCENT = 10
 /**
@@ -57,7 +62,9 @@ export class Site {
     await this.primary.sql(SCHEMA, 'direct')
     await this.primary.sql('CREATE DATABASE relayed TEMPLATE direct')
     while (this.replicas.length < REPLICAS.length) {
-      const server = await TestServer.replicaOf(this.primary, [...DEFAULTS, ...replicaSettings])
+      const own = REPLICA_DEFAULTS[this.replicas.length] ?? []
+      const settings = [...DEFAULTS, ...replicaSettings, ...own]
+      const server = await TestServer.replicaOf(this.primary, settings)
       this.replicas.push({ server, link: await Link.start(server.port) })
     }
   }

@@ -2,6 +2,7 @@ import type { Access, QueryEngine } from '../../engines/engine.ts'
 import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
 import type { StandbysAnswer } from '../../engines/postgres/commits/standbys.ts'
 import type { RoleLogin } from '../../engines/postgres/connections/role-login.ts'
+import type { DefaultsSource } from '../../engines/postgres/defaults/server-defaults.ts'
 import type { LinkReceiver, ServerLink } from '../../engines/postgres/links/server-link.ts'
 
 /** A session's request for a connection. `PostgresEngine.borrow` explains the fields. */
@@ -16,6 +17,8 @@ export interface Borrowing {
 
 /** The verdict on the write at a position. */
 export type Fate = 'there' | 'lost' | 'unknown'
+
+export const NO_SETTINGS: readonly string[] = []
 
 /** One copy of a database: the local one, a listed server, or the one at a peer. */
 export interface Copy {
@@ -35,6 +38,10 @@ export interface Copy {
   readonly hasPositions: boolean
   /** True for a PostgreSQL replica that is known to cancel long reads. */
   readonly mayCancelReads: boolean
+  /** The server-wide defaults of its PostgreSQL server; null for another engine. */
+  readonly defaults: DefaultsSource | null
+  /** Settings that can change an answer, in which a PostgreSQL replica differs from its primary. */
+  readonly otherSettings: readonly string[]
   /**
    * Whether it has a position, or gets it within a moment. Null if it lacks an asynchronous commit
    * that the primary has not sent yet.

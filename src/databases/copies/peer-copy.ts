@@ -1,12 +1,14 @@
 import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
 import type { StandbysAnswer } from '../../engines/postgres/commits/standbys.ts'
 import { passwordOf, rolesMismatch } from '../../engines/postgres/connections/role-login.ts'
+import type { DefaultsSource } from '../../engines/postgres/defaults/server-defaults.ts'
 import type { ServerLink } from '../../engines/postgres/links/server-link.ts'
 import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
 import type { DatabaseDeps } from '../database-deps.ts'
+import { decodeDefaults, decodeStamp, DEFAULTS, DEFAULTS_STAMP } from '../writer/wire/defaults.ts'
 import { decodeStandbys, FATE, STALENESS, STANDBYS } from '../writer/wire/position.ts'
 import type { Writer } from '../writer/writer.ts'
-import type { Borrowing, Copy, Fate } from './copy.ts'
+import { NO_SETTINGS, type Borrowing, type Copy, type Fate } from './copy.ts'
 import { offerIn } from './remote-copies.ts'
 
 /** The copy at a peer, as its record and its load reports have it now. */
@@ -53,6 +55,20 @@ export class PeerCopy implements Copy {
 
   get mayCancelReads(): boolean {
     return this.offer?.server?.mayCancelReads === true
+  }
+
+  get defaults(): DefaultsSource | null {
+    const { offer } = this
+    if (offer?.engine !== 'postgres') return null
+    const question = DEFAULTS_STAMP + (offer.server?.report?.startedUs ?? '')
+    return {
+      stamp: async () => decodeStamp((await this.#ask(question)) ?? ''),
+      read: async () => decodeDefaults((await this.#ask(DEFAULTS)) ?? ''),
+    }
+  }
+
+  get otherSettings(): readonly string[] {
+    return this.offer?.server?.otherSettings ?? NO_SETTINGS
   }
 
   get hasPositions(): boolean {

@@ -3,6 +3,7 @@ import { background } from '../../base/background.ts'
 import type { Finish } from '../../base/time/shared-question.ts'
 import type { AskedPosition } from '../../engines/engine.ts'
 import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
+import type { DefaultsSource } from '../../engines/postgres/defaults/server-defaults.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import type { DatabaseDeps } from '../database-deps.ts'
 import type { ListedServer } from '../listed/listed-server.ts'
@@ -55,6 +56,12 @@ export class PrimaryQuestions {
     return peerId === undefined
       ? null
       : ((await this.#copies.copyAt(peerId)?.commitsFor(question)) ?? null)
+  }
+
+  /** The server-wide defaults of the PostgreSQL primary that answers; null without one. */
+  defaults(): DefaultsSource | null {
+    const peerId = this.answering()
+    return peerId === undefined ? null : (this.#copies.copyAt(peerId)?.defaults ?? null)
   }
 
   /** Finds the position of the primary's last commit; null if that is the local copy. */

@@ -3,12 +3,15 @@ import { MeshError, notStarted } from '../../base/errors.ts'
 import type { DatabaseRole, QueryEngine } from '../../engines/engine.ts'
 import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
 import type { StandbysAnswer } from '../../engines/postgres/commits/standbys.ts'
+import type { DefaultsSource } from '../../engines/postgres/defaults/server-defaults.ts'
 import type { PostgresEngine } from '../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../engines/postgres/links/server-link.ts'
 import type { DatabaseOffer, PrimaryInUse } from '../../mesh/membership/core/types.ts'
-import type { Borrowing, Copy, Fate } from '../copies/copy.ts'
+import { NO_SETTINGS, type Borrowing, type Copy, type Fate } from '../copies/copy.ts'
 import { awaitWrite } from './await-write.ts'
 
+/** Keeps the node's record small. */
+const OTHER_SETTINGS_MAX = 3
 const NEVER = new AbortController().signal
 
 export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy {
@@ -54,6 +57,14 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
 
   get mayCancelReads(): boolean {
     return this.engine.failover?.mayCancelReads?.() === true
+  }
+
+  get defaults(): DefaultsSource | null {
+    return this.postgres?.defaults ?? null
+  }
+
+  get otherSettings(): readonly string[] {
+    return this.postgres?.defaults.unmatched ?? NO_SETTINGS
   }
 
   get ready(): boolean {
@@ -146,9 +157,12 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
     if (this.isPrivate) return null
     const { database: name, role, kind: engine, failover, hasServerRoles, cluster } = this.engine
     if (failover === undefined) return { name, role, engine }
+    const otherSettings = this.otherSettings.slice(0, OTHER_SETTINGS_MAX)
     const server = {
       report: failover.report(),
-      isOrphaned: this.isOrphaned,
+      // Nodes before 0.9 do not read `otherSettings`, but they avoid an orphan.
+      isOrphaned: this.isOrphaned || otherSettings.length > 0,
+      ...(otherSettings.length > 0 && { otherSettings }),
       ...(this.mayCancelReads && { mayCancelReads: true as const }),
       inUse,
       ...(cluster && { cluster }),

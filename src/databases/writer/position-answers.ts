@@ -1,5 +1,6 @@
 /** Answers the questions of wire/position.ts about the local copy. */
 import type { Database } from '../database.ts'
+import { DEFAULTS, DEFAULTS_STAMP, encodeDefaults } from './wire/defaults.ts'
 import {
   COMMITTED,
   decodeCommitQuestion,
@@ -9,6 +10,7 @@ import {
   NEXT_TRANSACTION,
   NO_POSITION,
   OVERDUE,
+  POSITION_BYTES_MAX,
   SHOWN,
   STALENESS,
   STANDBYS,
@@ -24,6 +26,11 @@ export async function answerAbout(database: Database, about: string | null): Pro
     return (await positions.shownHere()) ?? (positions.isOverdueHere ? OVERDUE : NO_POSITION)
   if (about === COMMITTED) return (await positions.committedHere()) ?? NO_POSITION
   if (about === STANDBYS) return encodeStandbys((await local?.standbys()) ?? null)
+  if (about === DEFAULTS) {
+    const defaults = (await local?.defaults?.read()) ?? null
+    return defaults === null ? NO_POSITION : encodeDefaults(defaults, POSITION_BYTES_MAX)
+  }
+  if (about.startsWith(DEFAULTS_STAMP)) return (await local?.defaults?.stamp()) ?? NO_POSITION
   if (about.startsWith(FATE)) return (await local?.fateOf(about.slice(FATE.length))) ?? 'unknown'
   if (about.startsWith(STALENESS)) {
     const ageMs = (await local?.measureStaleness(Number(about.slice(STALENESS.length)))) ?? null

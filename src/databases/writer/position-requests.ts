@@ -12,6 +12,7 @@ import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
 import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
 import { isSameTimeline, readPosition, writePosition } from '../../query-protocol/core/position.ts'
+import { DEFAULTS_STAMP } from './wire/defaults.ts'
 import {
   COMMITTED,
   decodeCommits,
@@ -19,6 +20,7 @@ import {
   encodeCommitQuestion,
   encodePositionRequest,
   NEXT_TRANSACTION,
+  NO_POSITION,
   OVERDUE,
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
@@ -30,6 +32,7 @@ import {
 
 const REQUEST_TIMEOUT_MS = 1_000
 const SHARED_FOR_MS = 100
+const STAMP_SHARED_MS = 400
 /** After a message has failed, its peer is asked on streams for this long. */
 const STREAMS_FOR_MS = 10_000
 /** A peer that was only late is probably overloaded, and streams would cost it far more. */
@@ -53,6 +56,10 @@ export class PositionRequests {
     string,
     { readonly atMs: number; readonly answer: Promise<string | null> }
   >()
+  readonly #stamps = new RecentMap<
+    string,
+    { readonly atMs: number; readonly answer: Promise<string | null> }
+  >(PEERS_MAX)
   /** Peers that did not answer a message, and until when they get none. */
   readonly #streamsUntilMs = new RecentMap<string, number>(PEERS_MAX)
 
@@ -131,6 +138,22 @@ export class PositionRequests {
 
   /** Returns the text of a peer's response; null without one. Never rejects. */
   async askAbout(peerId: string, database: string, about: string): Promise<string | null> {
+    // A stamp is the same for all databases of the server whose start the question names.
+    if (!about.startsWith(DEFAULTS_STAMP) || about === DEFAULTS_STAMP)
+      return await this.#text(peerId, database, about)
+    const [key, atMs] = [`${peerId} ${about}`, this.#deps.clock.nowMs()]
+    const last = this.#stamps.get(key)
+    if (last !== undefined && atMs - last.atMs < STAMP_SHARED_MS) {
+      const shared = await last.answer
+      // The peer may not serve the database that has asked.
+      if (shared !== NO_POSITION) return shared
+    }
+    const answer = this.#text(peerId, database, about)
+    this.#stamps.set(key, { atMs, answer })
+    return await answer
+  }
+
+  async #text(peerId: string, database: string, about: string): Promise<string | null> {
     const answer = await this.#request(peerId, { database, about })
     return answer && Buffer.from(answer).toString('latin1')
   }

@@ -5,6 +5,7 @@ import type { Access, FailoverServer, QueryEngine } from '../engine.ts'
 import type { CommitQuestion, Commits } from './commits/recent-commits.ts'
 import type { StandbysAnswer } from './commits/standbys.ts'
 import type { RoleLogin } from './connections/role-login.ts'
+import type { ServerDefaults } from './defaults/server-defaults.ts'
 import type { ServerMember } from './list/server-set.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
 import type { ServerWatch } from './server-watch.ts'
@@ -39,6 +40,7 @@ export interface PostgresEngine extends QueryEngine, KindSource, Omit<ServerMemb
   onChange(listener: () => void): () => void
   readonly failover: FailoverServer
   readonly watch: Pick<ServerWatch, 'state' | 'wal' | 'poll'>
+  readonly defaults: Pick<ServerDefaults, 'primary' | 'unmatched' | 'stamp' | 'read'>
   lagMs(): number | null
   /** The shortest recent round trip to the server; null before its first answer. */
   readonly roundTripMs: number | null

@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { ALL_WRITERS, type ClusterMembership } from '../../base/core/clusters.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
+import { systemClock } from '../../base/time/system-clock.ts'
 import type { Finish } from '../../base/time/shared-question.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { primaryReadError, replicaError } from '../engine-errors.ts'
@@ -21,6 +22,8 @@ import { readerTarget, type ConnectionTarget } from './connections/connection-ta
 import { rolesMismatch, type RoleLogin } from './connections/role-login.ts'
 import { RoleVerifiers } from './connections/role-verifiers.ts'
 import { TimelineCheck } from './connections/timeline-check.ts'
+import { readLogin } from './defaults/login-reading.ts'
+import { ServerDefaults } from './defaults/server-defaults.ts'
 import type { PostgresEngine, PostgresOptions, ServerRole } from './engine-options.ts'
 import { codeOf, isRefusedLogEnd } from './error-fields.ts'
 import type { CommitQuestion, Commits } from './commits/recent-commits.ts'
@@ -87,6 +90,7 @@ export class Engine implements PostgresEngine {
   readonly #timelines: TimelineCheck
   readonly #watch: ServerWatch
   readonly #positions: ServerPositions
+  readonly defaults: ServerDefaults
   askCommits: PostgresEngine['askCommits'] = () => Promise.resolve(null)
   lasting: PostgresEngine['lasting'] = (position) => Promise.resolve(position)
   readonly #classifier: StatementClassifier
@@ -173,6 +177,22 @@ export class Engine implements PostgresEngine {
       },
     })
     target.choice.watched = this.failover
+    target.choice.defaults = this.defaults = new ServerDefaults({
+      database,
+      server: target.shown,
+      watch: () => this.#watch,
+      readLogin: (question) => readLogin(target, question, this.#closing.signal),
+      setDateOrder: (order) => {
+        const { found } = target.choice
+        if (found === null || found.dateOrder === order) return false
+        found.dateOrder = order
+        return true
+      },
+      onOutdated: () => this.vacate(),
+      onChange: () => this.#notify(),
+      clock: systemClock,
+      log,
+    })
     this.prepared = new PostgresPrepared({
       database,
       watch: this.#watch,
@@ -271,6 +291,7 @@ export class Engine implements PostgresEngine {
   }
 
   #followServer(): void {
+    this.defaults.follow()
     this.#links.followServer()
     this.#reader?.links.followServer()
   }

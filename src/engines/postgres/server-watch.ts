@@ -460,6 +460,11 @@ export class ServerWatch {
     return await this.#rowsOf(this.#use?.connection.ask(text, values))
   }
 
+  /** Like `queryServer`, but an answer to any database of the server serves up to this age. */
+  queryRecent(text: string, maxAgeMs: number): Promise<Rows | null> {
+    return this.#rowsOf(this.#use?.connection.askRecent(text, maxAgeMs))
+  }
+
   /** Like `queryServer`, for a query without parameters that clients' reads wait for. */
   whenAnswered(text: string, finish: Finish<Rows>): void {
     if (this.#use === null) return background(this.queryServer(text, []).then(finish))

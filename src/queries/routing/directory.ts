@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../base/time/clock.ts'
 import type { RemoteCopy } from '../../databases/copies/remote-copies.ts'
-import type { Trouble } from '../../databases/copies/core/trouble.ts'
+import { settingsTrouble, type Trouble } from '../../databases/copies/core/trouble.ts'
 import type { Database } from '../../databases/database.ts'
 import type { Databases } from '../../databases/databases.ts'
 import type { ListedServer } from '../../databases/listed/listed-server.ts'
@@ -55,10 +55,10 @@ const UNKNOWN_HOST = {
   loadAgeMs: 0,
 } as const satisfies Partial<PeerView>
 
-/** Returns why a copy takes no read at all, as its engine or the watch for silence has found. */
+/** Returns why a copy takes no read at all, as its node or the watch for silence has found. */
 export function stallAt(owner: Database, peerId: string): Trouble | undefined {
   const code = owner.reads.silence.isSilent(peerId) ? 'frozen' : owner.engineAt(peerId)?.stall?.()
-  return code ? { code } : undefined
+  return code ? { code } : settingsTrouble(owner.kindAt(peerId).otherSettings)
 }
 
 export class PeerDirectory {

@@ -21,7 +21,12 @@ import { isUp } from '../../output/state-text.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
 import type { PathCheckView } from '../../../mesh/membership/reachability/path-checks.ts'
 import { pathCheckFindings } from './path-checks.ts'
-import { avoidedFindings, cheapReadsFinding, isOfAvoided } from './read-checks.ts'
+import {
+  avoidedFindings,
+  cheapReadsFinding,
+  isOfAvoided,
+  peerSettingsFindings,
+} from './read-checks.ts'
 import { recoveryNote } from '../../../mesh/load/core/overload-text.ts'
 import {
   ignoredRoleText,
@@ -54,6 +59,7 @@ export function meshFindings(
     ...nodeFindings(status, members, version),
     ...outageFindings(answers),
     ...longReadFindings(answers),
+    ...peerSettingsFindings(status, answers.databases),
     ...(status.ignoredRoles ?? [])
       .slice(0, listedMax)
       .map((role) => warn('databases', ignoredRoleText(role), SERVER_ROLES_REMEDY)),

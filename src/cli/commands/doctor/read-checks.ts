@@ -1,6 +1,6 @@
 /** Checks the way that the reads of a running node's clients take. */
-import type { NodesView } from '../../../databases/views.ts'
-import { problemOfAvoided } from '../../../databases/copy-problems.ts'
+import type { DatabaseCopyView, NodesView } from '../../../databases/views.ts'
+import { problemOfAvoided, settingsProblem } from '../../../databases/copy-problems.ts'
 import type { NodeStatusView } from '../../../node/status-view.ts'
 import { cheapOverloadText, serversAllRemedy } from '../../../queries/routing/cheap-reads-text.ts'
 import { formatPercent } from '../../output/format.ts'
@@ -34,6 +34,25 @@ export function cheapReadsFinding({ cheapReads }: NodeStatusView): Finding | nul
 export function avoidedFindings({ avoidedCopies = [] }: NodeStatusView): Finding[] {
   return avoidedCopies.map(({ database, name, reason, nextStep }) =>
     warn('databases', `the copy of ${database} at ${name} ${reason}`, nextStep),
+  )
+}
+
+/** Names the settings of the replicas at peers, before any read has had to avoid them. */
+export function peerSettingsFindings(
+  { avoidedCopies = [] }: NodeStatusView,
+  databases: ReadonlyArray<{ readonly name: string; readonly copies: readonly DatabaseCopyView[] }>,
+): Finding[] {
+  return databases.flatMap(({ name, copies }) =>
+    copies.flatMap(({ peerId, node, isLocal, otherSettings }) => {
+      const problem = isLocal ? null : settingsProblem(otherSettings)
+      const isNamed = avoidedCopies.some((one) => one.database === name && one.peerId === peerId)
+      if (problem === null || isNamed) return []
+      return warn(
+        'databases',
+        `the copy of ${name} at ${node}: ${problem.reason}`,
+        problem.nextStep,
+      )
+    }),
   )
 }
 

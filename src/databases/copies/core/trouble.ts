@@ -13,6 +13,7 @@ export type TroubleCode =
   | 'no-memory'
   | 'no-disk'
   | 'behind'
+  | 'other-settings'
 
 export interface Trouble {
   readonly code: TroubleCode
@@ -22,6 +23,8 @@ export interface Trouble {
   readonly elsewhereMs?: number
   /** The copy's error, without the values that its message may quote: "error XX001". */
   readonly error?: string
+  /** The settings in which the copy differs from its primary. */
+  readonly settings?: readonly string[]
 }
 
 /** A copy that the reads of a node have left for more than a moment. */
@@ -78,16 +81,26 @@ const WORDINGS: Readonly<Record<TroubleCode, Wording>> = {
     nextStep:
       'Check pg_stat_replication at the primary, and the disk and the locks of the replica.',
   },
+  'other-settings': {
+    says: 'has other settings than its primary',
+    nextStep: 'Give both servers the same values with ALTER SYSTEM, and run pg_reload_conf().',
+  },
 }
 
 /**
  * Continues a sentence whose subject is the copy: "answers slowly (39 ms, against 5 ms elsewhere)".
  */
-export function describeTrouble({ code, hereMs, elsewhereMs, error }: Trouble): string {
+export function describeTrouble(trouble: Trouble): string {
+  const { code, hereMs, elsewhereMs, error = trouble.settings?.join(', ') } = trouble
   const elsewhere =
     elsewhereMs === undefined ? '' : `, against ${formatDuration(elsewhereMs)} elsewhere`
   const evidence = error ?? (hereMs === undefined ? null : formatDuration(hereMs) + elsewhere)
   return WORDINGS[code].says + (evidence === null ? '' : ` (${evidence})`)
+}
+
+/** Returns the trouble of a replica that differs from its primary in these settings, if any. */
+export function settingsTrouble(settings: readonly string[] = []): Trouble | undefined {
+  return settings.length === 0 ? undefined : { code: 'other-settings', settings }
 }
 
 export function nextStepFor({ code }: Trouble): string {

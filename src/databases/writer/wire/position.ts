@@ -15,6 +15,7 @@
  * - `NAME staleness:LIMIT`: how old may the copy's data be? Both are in milliseconds.
  * - `NAME standbys`: how far have the primary's synchronous standbys confirmed its log? The
  *   response is `FLUSHED:CONFIRMED:flowing`, the same with `stalled`, or `none`.
+ * - `NAME defaults` and `NAME defaults-stamp:START`: see defaults.ts.
  *
  * Any other response is `SYSTEM/TIMELINE/LSN`. If there is none, it is empty for the first request
  * and `-` for the others. An older node leaves a request that it does not know empty.
@@ -32,6 +33,7 @@ import {
   writePosition,
 } from '../../../query-protocol/core/position.ts'
 import { databaseNameForm } from '../../../base/name-forms.ts'
+import { DEFAULTS } from './defaults.ts'
 
 export const POSITION_PROTOCOL = '/reedbase/position/1.0'
 /** The same questions as requests of the product, which need no new stream each. */
@@ -64,7 +66,8 @@ export function decodePositionRequest(bytes: Uint8Array): PositionRequest | null
   const [database = '', about = null, ...rest] = Buffer.from(bytes).toString('latin1').split(' ')
   const isKnown =
     about === null ||
-    [COMMITTED, SHOWN, NEXT_TRANSACTION, STANDBYS].includes(about) ||
+    [COMMITTED, SHOWN, NEXT_TRANSACTION, STANDBYS, DEFAULTS].includes(about) ||
+    /^defaults-stamp:\d{0,20}$/.test(about) ||
     readPosition(about.startsWith(FATE) ? about.slice(FATE.length) : about) !== null ||
     /^staleness:\d{1,15}$/.test(about) ||
     decodeCommitQuestion(about) !== null

@@ -4,6 +4,7 @@
  */
 import { MeshError } from '../../../base/errors.ts'
 import type { ServerReport } from '../../../mesh/membership/core/types.ts'
+import type { ServerDefaults } from '../defaults/server-defaults.ts'
 import { checkParameters, normalized, parametersOf } from '../target/connection-parameters.ts'
 import { parseConnectionUri, type ConnectionParameters } from '../target/connection-uri.ts'
 import { isKnown } from '../target/parameter-names.ts'
@@ -36,7 +37,12 @@ export interface ConnectionTarget {
   /** Parameters without a meaning here, which may be misspelt. */
   readonly unknown: readonly string[]
   /** The host where the server was found, to which every connection goes. */
-  readonly choice: { found: FoundServer | null; watched?: WatchedServer; moves?: number }
+  readonly choice: {
+    found: FoundServer | null
+    watched?: WatchedServer
+    moves?: number
+    defaults?: Pick<ServerDefaults, 'epoch' | 'forLogin'>
+  }
 }
 
 /** The server whose role and positions the node knows. Its address may lead to others, too. */
@@ -51,7 +57,7 @@ export interface FoundServer {
   /** How often the address had moved to another server before. */
   readonly moves?: number | undefined
   /** How the server reads a date such as 01/02/2024: MDY, DMY or YMD. Null: unknown. */
-  readonly dateOrder: string | null
+  dateOrder: string | null
   /** A pooler in front of the server refuses startup options. */
   readonly refusesOptions: boolean
   /** Starts a new search, because a new session no longer meets the URL's demands. */

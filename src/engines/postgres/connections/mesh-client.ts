@@ -24,7 +24,14 @@ import type { ConnectionTarget, FoundServer } from './connection-target.ts'
 import { readPassFile } from './pass-file.ts'
 import { passwordOf, type RoleLogin, untrustedError, verdictOf } from './role-login.ts'
 import { useOwnProof } from './scram-client.ts'
-import { type Ask, checkRole, checkSettings, startupOptions } from './session-check.ts'
+import {
+  type Ask,
+  checkRole,
+  checkSettings,
+  dateOrderIn,
+  isFormat,
+  startupOptions,
+} from './session-check.ts'
 import { isFull } from './role-login.ts'
 import { newSeed } from './reseed.ts'
 import { homeFolder, systemUserName } from '../target/system-user.ts'
@@ -54,6 +61,12 @@ export interface MeshClientConfig extends pg.ClientConfig {
   readonly keepsDateStyle?: boolean
   /** Leaves the encoding to the server, too. The client can then read only ASCII. */
   readonly keepsEncoding?: boolean
+  /** The primary's defaults that a replica lacks, by names in lower case. */
+  readonly carried?: ReadonlyMap<string, string>
+}
+
+export function userOf(target: ConnectionTarget, parameters = parametersOf(target)): string {
+  return parameters['user'] ?? systemUserName()
 }
 
 /** Configures a client for the endpoint where the server was found, or else the URL's first. */
@@ -65,7 +78,7 @@ export function clientConfig(
   const endpoint = found?.endpoint ?? (endpointsOf(parameters)[0] as ServerEndpoint)
   const { host, address, port } = endpoint
   const tls = renewedTls(endpoint, parameters)
-  const user = parameters['user'] ?? systemUserName()
+  const user = userOf(target, parameters)
   const database = parameters['dbname'] ?? user
   const binding = parameters['channel_binding']
   return {
@@ -298,10 +311,12 @@ export class MeshClient extends pg.Client {
 
   /** Overrides an internal method of `pg`. */
   getStartupConf(): Record<string, string> {
-    const { found, keepsDateStyle } = this.#config
-    const { dateOrder, refusesOptions } = found
+    const { found, keepsDateStyle, carried = new Map<string, string>() } = this.#config
+    const { refusesOptions } = found
+    const dateOrder = dateOrderIn(carried.get('datestyle')) ?? found.dateOrder
     const { options, ...startup } = internals.getStartupConf.call(this)
     return {
+      ...Object.fromEntries([...carried].filter(([name]) => keepsDateStyle || !isFormat(name))),
       ...startup,
       ...(refusesOptions || (options ?? '').trim() === '' ? {} : { options }),
       // Send DateStyle outside `options`, because poolers track it for each client.

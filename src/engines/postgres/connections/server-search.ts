@@ -17,7 +17,7 @@ import { StatementNames } from '../watch/statement-names.ts'
 import type { WatchClient, WatchLogin } from '../watch/watch-connection.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
 import { clientConfig, MeshClient } from './mesh-client.ts'
-import { checkRole, checkSettings } from './session-check.ts'
+import { checkRole, checkSettings, dateOrderIn } from './session-check.ts'
 
 type Listener = (error?: Error) => void
 
@@ -116,7 +116,7 @@ export class ServerSearch implements WatchClient {
       const found: FoundServer = {
         ...opened.found,
         moves: target.choice.moves,
-        dateOrder: /(?:MDY|DMY|YMD)/.exec(dateStyle ?? '')?.[0] ?? null,
+        dateOrder: dateOrderIn(dateStyle),
         onUnfit: (error) => {
           if (target.choice.found === found) this.#deps.onUnfit(error)
         },

@@ -39,6 +39,18 @@ export const HAS_FORMATS = [
   `pg_catalog.current_setting('DateStyle') LIKE 'ISO%'`,
 ].join(' AND ')
 
+/** Whether the node sets this for its own queries. The name is in lower case. */
+export function isFormat(name: string): boolean {
+  return [...Object.keys(FORMATS), 'DateStyle', 'client_encoding'].some(
+    (format) => format.toLowerCase() === name,
+  )
+}
+
+/** Returns the order of day, month and year in a value of DateStyle. */
+export function dateOrderIn(dateStyle: string | null | undefined): string | null {
+  return /MDY|DMY|YMD/.exec(dateStyle ?? '')?.[0] ?? null
+}
+
 export function startupOptions(parameters: ConnectionParameters, hasFormats = true): string {
   const formats = hasFormats ? Object.entries(FORMATS) : []
   const own = [...TIMEOUTS.map((name) => [name, parameters[name]]), ...formats]
@@ -69,8 +81,8 @@ export async function checkSettings(ask: Ask, parameters: ConnectionParameters):
     if (haveArrived === 't') return []
     if (actual !== null && (await isSameValue(ask, name, value, actual))) continue
     const difference = `${name} is ${actual ?? 'not set'} instead of ${value}`
-    const isFormat = Object.keys(FORMATS).some((format) => format.toLowerCase() === name)
-    if (!isFormat && !TUNING.test(category ?? ''))
+    const isOwn = Object.keys(FORMATS).some((format) => format.toLowerCase() === name)
+    if (!isOwn && !TUNING.test(category ?? ''))
       throw serverRefusal(
         `the startup options do not reach the server, where ${difference}`,
         `Set ${name} for the node's role with ALTER ROLE, or leave it out of the URL. Or connect without the proxy.`,

@@ -8,9 +8,16 @@ import { MeshError, notStarted } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { cancelledError, closedError } from '../../engine-errors.ts'
 import type { ConnectionTarget, WatchedServer } from '../connections/connection-target.ts'
-import { clientConfig, MeshClient, roleConfig, sessionConfig } from '../connections/mesh-client.ts'
+import {
+  clientConfig,
+  MeshClient,
+  roleConfig,
+  sessionConfig,
+  userOf,
+} from '../connections/mesh-client.ts'
 import { cut, type RunClient } from '../connections/query-run.ts'
 import { isFull, isRoleRefusal, verdictOf } from '../connections/role-login.ts'
+import { READ_ONLY_DEFAULT } from '../defaults/setting-classes.ts'
 import { AcceptedLogins, type RoleUse } from './accepted-logins.ts'
 import type { Group, Limit, Slot, Waiter } from './core/connection-queue.ts'
 import { IdleConnections } from './idle-connections.ts'
@@ -81,7 +88,7 @@ export class ClientPool implements BudgetMember {
   /** Returns the `defaults` of a login, if they were read a moment ago. */
   knownDefaults: () => string | null = () => null
   /** The `defaults` that equal the node's formats, so that sessions can share its connections. */
-  #alikeDefaults: string | null = null
+  #alike: Pick<PooledConnection, 'defaults' | 'defaultsEpoch'> | null = null
   /** Set by `close`, and resolved when no connection is left. */
   #closed: PromiseWithResolvers<void> | null = null
 
@@ -178,9 +185,9 @@ export class ClientPool implements BudgetMember {
       if (slot.state !== 'opening') continue
       try {
         const on = await this.#connect(grant, use, signal)
-        if (!this.isStray(on)) return on
+        if (!this.isStray(on) && on.defaultsEpoch === this.#defaultsEpoch) return on
         background(on.close())
-        if (on.startedUs !== null) strays++
+        if (on.startedUs !== null && this.isStray(on)) strays++
       } catch (error) {
         if (isFull(error)) {
           const limit = this.limits.refusedBy(error as pg.DatabaseError, user, group)
@@ -231,7 +238,17 @@ export class ClientPool implements BudgetMember {
     })
   }
 
-  #isAtServer(on: PooledConnection): boolean {
+  get #defaultsEpoch(): number {
+    return this.#target.choice.defaults?.epoch ?? 0
+  }
+
+  get #alikeDefaults(): string | null {
+    return this.#alike?.defaultsEpoch === this.#defaultsEpoch ? this.#alike.defaults : null
+  }
+
+  /** Whether a new login would lead to the same server, and get the same defaults of the primary. */
+  #isCurrent(on: PooledConnection): boolean {
+    if (on.defaultsEpoch !== this.#defaultsEpoch) return false
     return on.client.leadsTo(this.#target.choice.found) && !this.isStray(on)
   }
 
@@ -300,7 +317,7 @@ export class ClientPool implements BudgetMember {
       const on = stack[at] as PooledConnection
       const isDear = needsReset(on, use)
       if (on.slot.state !== 'idle' || (isDear && afterReset !== undefined)) continue
-      if (!this.#serves(on, use) || !this.#isAtServer(on)) continue
+      if (!this.#serves(on, use) || !this.#isCurrent(on)) continue
       if (!isDear) return on
       afterReset = on
     }
@@ -323,18 +340,20 @@ export class ClientPool implements BudgetMember {
     signal: AbortSignal,
   ): Promise<PooledConnection> {
     for (const closed of closing) await closed
-    if (this.#closed !== null) throw closedError()
     const session = typeof use === 'object' ? use : null
     const role = session?.role
+    const user = role?.login.user ?? userOf(this.#target)
+    const plan = await this.#target.choice.defaults?.forLogin(user)
+    if (this.#closed !== null) throw closedError()
     const login = role && this.#logins.loginFor(role)
     const isCheck = role !== undefined && this.#logins.find(role) === null
     const defaults = session?.defaults() ?? this.knownDefaults()
     const hasFormats = session === null || (role === undefined && defaults === this.#alikeDefaults)
-    const client = new MeshClient(
+    const config =
       login === undefined
         ? (hasFormats ? clientConfig : sessionConfig)(this.#target)
-        : roleConfig(this.#target, login),
-    )
+        : roleConfig(this.#target, login)
+    const client = new MeshClient({ ...config, ...(plan && { carried: plan.carried }) })
     // The running query gets the error, too. Without a listener the process would crash.
     client.on('error', (error: Error) => {
       this.#log.debug({ err: error }, `A connection ended: ${error.message}`)
@@ -352,7 +371,11 @@ export class ClientPool implements BudgetMember {
         )),
         ...{ slot, user: client.user ?? '', defaults, hasFormats, isUsed: false },
         ...{ interrupt: null, linkState: null, holder: null, close: () => this.#close(on) },
+        defaultsEpoch: plan?.epoch ?? 0,
       }
+      // Clients take a server with a read-only default for one that refuses their writes.
+      if (plan?.readOnly !== undefined && on.reported.has(READ_ONLY_DEFAULT))
+        on.reported.set(READ_ONLY_DEFAULT, plan.readOnly)
       if (login !== undefined)
         this.#logins.handleAccepted(login, on.roleId as string, loginMs, role?.terms ?? null)
       this.#add(on, isCheck)
@@ -373,7 +396,8 @@ export class ClientPool implements BudgetMember {
     for (const [at, idle] of alike.entries())
       if ((defaults !== null && idle.defaults !== defaults) || (isCheck && at === 0))
         background(idle.close())
-    if (roleId === null && !on.hasFormats && on.showsFormats) this.#alikeDefaults = defaults
+    if (roleId === null && !on.hasFormats && on.showsFormats)
+      this.#alike = { defaults, defaultsEpoch: on.defaultsEpoch }
     if (roleId === null) this.limits.names = { user, database: client.database ?? '' }
     this.limits.isDirect = on.isDirect
     this.#refusedMs = null
@@ -392,7 +416,7 @@ export class ClientPool implements BudgetMember {
     const on = released as PooledConnection
     const { slot } = on
     if (isDiscarded) on.session.handleDiscarded()
-    const isKept = state === 'clean' && this.#closed === null && this.#isAtServer(on)
+    const isKept = state === 'clean' && this.#closed === null && this.#isCurrent(on)
     if (!isKept || !this.#open.has(slot)) return background(on.close())
     this.#idle.add(on)
     this.#timer ??= setInterval(

@@ -49,6 +49,8 @@ export interface PooledConnection extends OpenConnection, Occupant {
   readonly user: string
   /** Identifies the defaults that its login got; null if they are not known. */
   readonly defaults: string | null
+  /** The `ServerDefaults.epoch` of its login. */
+  readonly defaultsEpoch: number
   /** Its login has set the node's formats, without which it serves only sessions. */
   readonly hasFormats: boolean
   /** Whether a query of the mesh has run on it. */

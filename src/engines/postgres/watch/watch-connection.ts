@@ -66,6 +66,7 @@ export class WatchConnection {
   readonly #onLesser: (missing: string, error: unknown) => void
   readonly #watchers = new Set<Watcher>()
   readonly #queue: QueryQueue
+  readonly #recent = new Map<string, { readonly atMs: number; readonly rows: Promise<Rows> }>()
   #entering: Promise<unknown> = Promise.resolve()
   #polling: Promise<void> | null = null
   #nameDueMs = 0
@@ -229,6 +230,15 @@ export class WatchConnection {
     const answer = this.#entering.then(() => this.#queue.ask(text, values))
     this.#entering = answer.catch(() => undefined)
     return answer
+  }
+
+  /** Like `ask`, for one of a few fixed queries, whose recent answer all databases may share. */
+  askRecent(text: string, maxAgeMs: number): Promise<Rows> {
+    const [last, atMs] = [this.#recent.get(text), performance.now()]
+    if (last !== undefined && atMs - last.atMs < maxAgeMs) return last.rows
+    const rows = this.ask(text, [])
+    this.#recent.set(text, { atMs, rows })
+    return rows
   }
 
   /** Keeps `roundTripMs` true. Never rejects. */

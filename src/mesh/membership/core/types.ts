@@ -30,6 +30,8 @@ export interface CopyServer {
   readonly isOrphaned: boolean
   /** Present for a PostgreSQL replica whose settings let it cancel long reads. */
   readonly mayCancelReads?: true
+  /** Some settings for which reads avoid a PostgreSQL replica. `isOrphaned` is then set, too. */
+  readonly otherSettings?: readonly string[]
   /** The primary in use, as far as the member knows. */
   readonly inUse: PrimaryInUse | null
   /** Present if the server is one of several that all take writes. */

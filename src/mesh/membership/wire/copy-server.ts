@@ -16,10 +16,11 @@ interface Author {
 const states = ['', 'primary', 'standby', 'recovering'] as const
 /** PostgreSQL's system identifiers have up to 20 digits. */
 const systemForm = /^[0-9A-Za-z-]{1,40}$/
+const settingsForm = /^\w[\w. ]{0,399}$/
 const timelineMax = 0xffff_ffff
 
 export function copyServerToWire(
-  { report, isOrphaned, inUse, cluster, mayCancelReads }: CopyServer,
+  { report, isOrphaned, inUse, cluster, mayCancelReads, otherSettings }: CopyServer,
   author: Author,
 ): wire.CopyServer {
   return {
@@ -29,6 +30,7 @@ export function copyServerToWire(
     startedUs: report?.startedUs ?? 0,
     orphaned: isOrphaned,
     ...(mayCancelReads && { mayCancelReads }),
+    ...(otherSettings && { otherSettings: otherSettings.join(' ') }),
     ...(inUse === null ? {} : { inUse: inUseToWire(inUse, report, author) }),
     ...(cluster && { cluster: cluster.id, clusterGroup: cluster.group }),
   }
@@ -60,12 +62,13 @@ export function copyServerFromWire(
     name === undefined || name === '' ? null : { state: name, system, timeline, startedUs }
   if (report !== null && !isValidTimeline(report)) return null
   if (report !== null && !isCount(startedUs)) return null
-  const { cluster: id, clusterGroup: group = 0, mayCancelReads } = member
+  const { cluster: id, clusterGroup: group = 0, mayCancelReads, otherSettings = '' } = member
   if (id !== undefined && !systemForm.test(id)) return null
   const server = {
     report,
     isOrphaned,
     ...(mayCancelReads === true && { mayCancelReads }),
+    ...(settingsForm.test(otherSettings) && { otherSettings: otherSettings.split(' ') }),
     ...(id !== undefined && { cluster: { id, group } }),
   }
   if (sent === undefined) return { ...server, inUse: null }

@@ -119,6 +119,12 @@ function engineOf(server: Server, { servers, poolOf, clock, isPrimaryFar }: Surr
     whenPositionKnown: (finish) => void position().then(finish),
     commitsFor: async () => null,
     forgetProofs: ignore,
+    defaults: {
+      primary: () => null,
+      unmatched: [],
+      stamp: async () => null,
+      read: async () => null,
+    },
     standbys: async () => 'none' as const,
     reaches: async (text) => {
       if ((await coverageAfterWait(text)) !== 'has') return false

@@ -119,6 +119,7 @@ export interface CopyServer {
   cluster?: string
   clusterGroup?: number
   mayCancelReads?: boolean
+  otherSettings?: string
 }
 
 export namespace CopyServer {
@@ -176,6 +177,11 @@ export namespace CopyServer {
           w.bool(obj.mayCancelReads)
         }
 
+        if (obj.otherSettings != null) {
+          w.uint32(82)
+          w.string(obj.otherSettings)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -230,6 +236,10 @@ export namespace CopyServer {
             }
             case 9: {
               obj.mayCancelReads = reader.bool()
+              break
+            }
+            case 10: {
+              obj.otherSettings = reader.string()
               break
             }
             default: {

@@ -1,0 +1,302 @@
+/**
+ * Gives the connections to a replica the primary's server-wide defaults, which are not replicated.
+ * The values that differ become parameters of each login. The server then ranks them below a
+ * client's own settings, and returns to them after RESET and DISCARD ALL.
+ *
+ * A replica compares both servers' stamps every second, and reads values only when one has changed.
+ */
+import { background } from '../../../base/background.ts'
+import { notStarted } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { waitAtMost, type Clock } from '../../../base/time/clock.ts'
+import { dateOrderIn } from '../connections/session-check.ts'
+import { codeOf } from '../error-fields.ts'
+import { textOf } from '../server-error.ts'
+import type { ServerWatch } from '../server-watch.ts'
+import { differencesOf, isSame, unmatchedOf, type Defaults } from './differences.ts'
+import { roleSettingsQuery, type LoginQuestion, type LoginReading } from './login-reading.ts'
+import { classOf, READ_ONLY_DEFAULT } from './setting-classes.ts'
+
+/** A server's defaults, here or at a peer. Both methods give null without an answer. */
+export interface DefaultsSource {
+  /** Returns a text that changes whenever the defaults may have changed. */
+  stamp(): Promise<string | null>
+  read(): Promise<Defaults | null>
+}
+
+/** How a new connection gets the primary's defaults. */
+export interface LoginPlan {
+  /** Parameters for its login. */
+  readonly carried: Defaults
+  /** The primary's read-only default, if the connection must report it without having it. */
+  readonly readOnly: string | undefined
+  /** The connection is outdated once `ServerDefaults.epoch` differs. */
+  readonly epoch: number
+}
+
+export interface ServerDefaultsDeps {
+  readonly database: string
+  /** Names the server in the log. */
+  readonly server: string
+  readonly watch: () => Pick<ServerWatch, 'state' | 'sharedName' | 'queryServer' | 'queryRecent'>
+  readonly readLogin: (question: LoginQuestion) => Promise<LoginReading>
+  /** Takes the order of day and month that logins get now. Returns whether it has changed. */
+  readonly setDateOrder: (order: string) => boolean
+  /** Called when the open connections have outdated defaults. */
+  readonly onOutdated: () => void
+  /** Called when `unmatched` has changed. */
+  readonly onChange: () => void
+  readonly clock: Clock
+  readonly log: Log
+}
+
+const COMPARE_MS = 900
+/** The databases of one server share a stamp of this age. */
+const STAMP_SHARED_MS = 400
+/** The server logs each refused login and query, so that these are repeated slowly. */
+const RETRY_MS = 5_000
+/** The first logins at a replica wait this long for the primary's defaults. */
+const FIRST_WAIT_MS = 2_000
+/** Classes of SQLSTATE with which a server refuses the value of a login's parameter. */
+const REFUSED_VALUE = /^(?:22|42|0A|3F|55|F0)/
+const STAMP_QUERY = `SELECT extract(epoch FROM pg_catalog.pg_postmaster_start_time()),
+  extract(epoch FROM pg_catalog.pg_conf_load_time()),
+  (SELECT pg_catalog.sum(pg_catalog.hashtextextended(setting::text, 0)) FROM pg_catalog.pg_db_role_setting AS setting)`
+const ROLE_SETTINGS_QUERY = roleSettingsQuery(
+  '(SELECT oid FROM pg_catalog.pg_roles WHERE rolname = $1)',
+  '$2',
+)
+const NONE: Defaults = new Map()
+/** All that is assumed of a primary that has never answered, such as one at an older node. */
+const ASSUMED: Defaults = new Map([[READ_ONLY_DEFAULT, 'off']])
+
+interface Outcome {
+  readonly carried: Defaults
+  readonly readOnly: string | undefined
+  readonly unmatched: readonly string[]
+}
+
+const EQUAL: Outcome = { carried: NONE, readOnly: undefined, unmatched: [] }
+
+export class ServerDefaults implements DefaultsSource {
+  readonly #deps: ServerDefaultsDeps
+  /** Finds the primary that answers now. The owner of the database sets it. */
+  primary: () => DefaultsSource | null = () => null
+  /** Rises when new logins get other defaults than the open connections have. */
+  epoch = 0
+  #outcome = EQUAL
+  /** The primary's last answer, which stays in force while the primary is down. */
+  #wanted = { stamp: '', values: ASSUMED }
+  /** The two stamps for which `#outcome` holds. */
+  #compared = ''
+  #comparing: Promise<void> | null = null
+  #dueMs = -Infinity
+  #hasCompared = false
+  #hasAskedPrimary = false
+  #loaded = { started: '', at: 0 }
+  #own: { stamp: string; untilMs: number; values: Promise<Defaults | null> } | null = null
+  #databaseAtServer = ''
+  #failure = ''
+  #hasWarned = false
+
+  constructor(deps: ServerDefaultsDeps) {
+    this.#deps = deps
+  }
+
+  /** The settings that can change an answer, and in which this replica must differ. */
+  get unmatched(): readonly string[] {
+    return this.#outcome.unmatched
+  }
+
+  async stamp(maxAgeMs = STAMP_SHARED_MS): Promise<string | null> {
+    const watch = this.#deps.watch()
+    const [started, loaded, roles] = (await watch.queryRecent(STAMP_QUERY, maxAgeMs))?.[0] ?? []
+    if (typeof started !== 'string') return null
+    // Behind a pooler, each answer may come from a process with a time of its own.
+    const isPooled = watch.sharedName === null && started === this.#loaded.started
+    this.#loaded = { started, at: Math.max(Number(loaded), isPooled ? this.#loaded.at : 0) }
+    return `${started}/${this.#loaded.at}/${roles ?? 0}`
+  }
+
+  async read(): Promise<Defaults | null> {
+    const stamp = await this.stamp(0)
+    if (stamp === null) return null
+    const { clock } = this.#deps
+    if (this.#own?.stamp === stamp && clock.nowMs() < this.#own.untilMs) return this.#own.values
+    const values = this.#readLogin({}).then(
+      ({ values, hidden }) => new Map([...values].filter(([name]) => !hidden.has(name))),
+      (error: unknown) => {
+        own.untilMs = clock.nowMs() + RETRY_MS
+        this.#handleFailure(error)
+        return null
+      },
+    )
+    const own = (this.#own = { stamp, untilMs: Infinity, values })
+    return await values
+  }
+
+  /** Call it after each poll of the server, and when its role has changed. */
+  follow(): void {
+    const { watch, clock } = this.#deps
+    const { ready, role } = watch().state
+    if (!ready) return
+    if (role === 'primary') {
+      this.#compared = ''
+      this.#apply(EQUAL)
+    } else if (clock.nowMs() >= this.#dueMs || this.#isFirst) background(this.#compare())
+  }
+
+  get #isFirst(): boolean {
+    return !this.#hasAskedPrimary && (!this.#hasCompared || this.primary() !== null)
+  }
+
+  /** @throws MeshError ERR_NOT_SERVING if the read should run at another copy */
+  async forLogin(user: string): Promise<LoginPlan> {
+    const { watch, database } = this.#deps
+    if (watch().state.role === 'replica' && this.#isFirst) await this.#untilCompared()
+    const [{ carried, readOnly }, { epoch }] = [this.#outcome, this]
+    if (carried.size === 0 && readOnly === undefined) return { carried, readOnly, epoch }
+    // The parameters of a login would override `ALTER ROLE … SET` and `ALTER DATABASE … SET`.
+    const rows = await watch().queryServer(ROLE_SETTINGS_QUERY, [user, this.#databaseAtServer])
+    if (rows === null)
+      throw notStarted('ERR_NOT_SERVING', `the server of ${database} did not answer`)
+    const own = new Set(rows.flat())
+    return {
+      carried: new Map([...carried].filter(([name]) => !own.has(name))),
+      readOnly: own.has(READ_ONLY_DEFAULT) ? undefined : readOnly,
+      epoch,
+    }
+  }
+
+  async #untilCompared(): Promise<void> {
+    const { clock, database } = this.#deps
+    // The comparison under way may have begun before the primary was known.
+    const compared = this.#compare().then(() => (this.#isFirst ? this.#compare() : undefined))
+    await waitAtMost(clock, FIRST_WAIT_MS, compared)
+    // The read was routed here before this was known.
+    if (this.unmatched.length > 0)
+      throw notStarted(
+        'ERR_NOT_SERVING',
+        `this copy of ${database} differs from the primary in ${this.unmatched.join(', ')}`,
+      )
+  }
+
+  #compare(): Promise<void> {
+    if (this.#comparing !== null) return this.#comparing
+    const { clock } = this.#deps
+    const primary = this.primary()
+    this.#dueMs = clock.nowMs() + COMPARE_MS
+    return (this.#comparing = this.#compareWith(primary)
+      .catch((error: unknown) => {
+        this.#dueMs = clock.nowMs() + RETRY_MS
+        this.#handleFailure(error)
+      })
+      .finally(() => {
+        this.#comparing = null
+        this.#hasCompared = true
+        this.#hasAskedPrimary ||= primary !== null
+      }))
+  }
+
+  async #compareWith(primary: DefaultsSource | null): Promise<void> {
+    const { watch, clock } = this.#deps
+    const [own, stamp = null] = await Promise.all([this.stamp(), primary?.stamp()])
+    if (own === null) {
+      if (watch().state.ready) this.#dueMs = clock.nowMs() + RETRY_MS
+      return
+    }
+    if (primary !== null && stamp !== null && stamp !== this.#wanted.stamp) {
+      const values = await primary.read()
+      if (values !== null) this.#wanted = { stamp, values }
+    }
+    const compared = `${own} ${this.#wanted.stamp}`
+    if (compared === this.#compared) return
+    const outcome = await this.#findOutcome(this.#wanted.values)
+    if (watch().state.role === 'primary') return
+    this.#compared = compared
+    this.#apply(outcome)
+  }
+
+  async #findOutcome(wanted: Defaults): Promise<Outcome> {
+    const reading = await this.#readLogin({ names: [...wanted.keys()] })
+    const differences = differencesOf(wanted, reading)
+    const settable = [...differences].filter(([name]) => classOf(name) !== 'privileged')
+    // A pooler refuses or drops most parameters, and forgets the others at DISCARD ALL.
+    const carried = reading.isDirect ? await this.#accepted(new Map(settable)) : NONE
+    const left = new Map([...differences].filter(([name]) => !carried.has(name)))
+    const readOnly = left.get(READ_ONLY_DEFAULT)
+    return { carried, readOnly, unmatched: unmatchedOf(left, reading.values) }
+  }
+
+  /** Returns the values that a login really gets. The host may lack a locale, for example. */
+  async #accepted(carried: Defaults): Promise<Defaults> {
+    if (carried.size === 0) return NONE
+    try {
+      const { values } = await this.#deps.readLogin({ names: [...carried.keys()], carried })
+      return new Map([...carried].filter(([name, value]) => isSame(name, value, values)))
+    } catch (error) {
+      if (!REFUSED_VALUE.test(codeOf(error))) throw error
+      if (carried.size === 1) return NONE
+      const accepted: Array<[string, string]> = []
+      for (const entry of carried) accepted.push(...(await this.#accepted(new Map([entry]))))
+      return new Map(accepted)
+    }
+  }
+
+  async #readLogin(question: LoginQuestion): Promise<LoginReading> {
+    const reading = await this.#deps.readLogin(question)
+    this.#databaseAtServer = reading.database
+    this.#failure = ''
+    const order = dateOrderIn(reading.values.get('datestyle'))
+    if (order !== null && this.#deps.setDateOrder(order)) this.#outdate()
+    return reading
+  }
+
+  #apply(outcome: Outcome): void {
+    const before = this.#outcome
+    if (outcome === before) return
+    this.#outcome = outcome
+    const { database, server, onChange, log } = this.#deps
+    const loginOf = ({ carried, readOnly }: Outcome): string =>
+      JSON.stringify([readOnly, ...[...carried].sort()])
+    const [carried, unmatched] = [
+      [...outcome.carried.keys()].join(', '),
+      outcome.unmatched.join(', '),
+    ]
+    if (loginOf(outcome) !== loginOf(before)) {
+      if (carried !== '')
+        log.info(
+          { database, server },
+          `The replica ${server} has other defaults than the primary. Its sessions get the primary's ${carried}.`,
+        )
+      this.#outdate()
+    }
+    if (unmatched === before.unmatched.join(', ')) return
+    if (unmatched === '')
+      log.info({ database, server }, `The settings of ${server} no longer keep reads away.`)
+    else
+      log.warn(
+        { database, server },
+        `Reads avoid the replica ${server}: it differs from the primary in ${unmatched}, which the node cannot set there. Give both servers the same value.`,
+      )
+    onChange()
+  }
+
+  #outdate(): void {
+    this.epoch++
+    this.#deps.onOutdated()
+  }
+
+  /** Warns once for each reason. The watch reports a server that is down. */
+  #handleFailure(error: unknown): void {
+    const { database, server, watch, log } = this.#deps
+    const failure = textOf(error)
+    // A first failure is usually a server that stops, or is full for a moment.
+    const isLasting = watch().state.ready && failure === this.#failure
+    const message = `The defaults of ${server} could not be read, so that replicas may answer with their own: ${failure}`
+    if (isLasting && !this.#hasWarned) log.warn({ database, err: error }, message)
+    else log.debug({ database, err: error }, message)
+    this.#hasWarned = isLasting
+    this.#failure = failure
+  }
+}

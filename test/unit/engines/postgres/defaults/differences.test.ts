@@ -1,0 +1,63 @@
+import { describe, expect, it } from 'vitest'
+import {
+  decodeDefaults,
+  decodeStamp,
+  encodeDefaults,
+} from '../../../../../src/databases/writer/wire/defaults.ts'
+import {
+  differencesOf,
+  unmatchedOf,
+} from '../../../../../src/engines/postgres/defaults/differences.ts'
+
+const mapOf = (values: Record<string, string>) => new Map(Object.entries(values))
+
+describe('the defaults of a replica', () => {
+  it('differ only in classified settings that it has, and that no role hides', () => {
+    const primary = mapOf({
+      ...{ timezone: 'UTC', search_path: 'a', work_mem: '1', transaction_timeout: '5' },
+      ...{ default_transaction_isolation: 'serializable', 'app.region': 'west', user: 'other' },
+      'auto_explain.log_analyze': 'on',
+    })
+    const values = mapOf({
+      ...{ timezone: 'Asia/Tokyo', search_path: 'b', work_mem: '2', user: 'mesh' },
+      default_transaction_isolation: 'read committed',
+    })
+    expect(differencesOf(primary, { values, hidden: new Set(['search_path']) })).toEqual(
+      mapOf({
+        timezone: 'UTC',
+        default_transaction_isolation: 'repeatable read',
+        'app.region': 'west',
+      }),
+    )
+  })
+
+  it.each([
+    ['timezone', 'UTC', 'Etc/UTC', 'Europe/London'],
+    ['timezone', 'UTC+3', 'utc+3', 'UTC-3'],
+    ['lc_time', 'en_US.UTF-8', 'en_US.utf8', 'de_DE.utf8'],
+    ['lc_numeric', 'C', 'C.UTF-8', 'en_US.utf8'],
+    ['search_path', '"$user", public', '$user,PUBLIC', '"$user", "PUBLIC"'],
+    ['default_text_search_config', 'english', 'pg_catalog.english', 'simple'],
+    ['extra_float_digits', '1', '3', '0'],
+    ['pg_trgm.similarity_threshold', '0.3', '.30', '0.4'],
+  ])('match in %s if %s is spelt %s, but not as %s', (name, value, same, other) => {
+    const wanted = mapOf({ [name]: value, statement_timeout: '5' })
+    expect(unmatchedOf(wanted, mapOf({ [name]: same }))).toEqual([])
+    expect(unmatchedOf(wanted, mapOf({ [name]: other }))).toEqual([name])
+  })
+})
+
+describe("the primary's defaults on the wire", () => {
+  it('keep their values, and lose the longest of an application first', () => {
+    const kept = { search_path: '"größe", a&b=c', 'app.region': '' }
+    const text = encodeDefaults(mapOf({ 'app.key': 'x'.repeat(70), ...kept }), 100)
+    expect(decodeDefaults(text)).toEqual(mapOf(kept))
+  })
+
+  it('are unknown from an older node, and hold no zero byte', () => {
+    for (const text of ['', '-']) expect(decodeDefaults(text) ?? decodeStamp(text)).toBeNull()
+    expect(decodeDefaults('timezone=a%00b&xmloption=content')).toEqual(
+      mapOf({ xmloption: 'content' }),
+    )
+  })
+})
