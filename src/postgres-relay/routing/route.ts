@@ -21,6 +21,8 @@ export interface Placed {
   readonly cluster: Database['cluster']
   readonly wasSplit: boolean
   readonly wasPrimary: boolean
+  /** Whether reads avoided the local replica because of its settings. */
+  readonly differedHere: boolean
   readonly takenMs: number
   /** Whether another copy could take the route's reads. */
   readonly isMovable: boolean

@@ -310,7 +310,8 @@ export class Routes {
     if (route.epoch === owner.epoch) return true
     const isSame =
       route.cluster === owner.cluster && route.wasPrimary === owner.isPrimaryAt(route.peerId)
-    if (!isSame || inspection.pauses.has(database)) return false
+    if (!isSame || route.differedHere !== differsHere(owner)) return false
+    if (inspection.pauses.has(database)) return false
     route.epoch = owner.epoch
     return true
   }
@@ -423,7 +424,9 @@ export class Routes {
         return await this.#kept.open(target, receiver, access)
       },
     }
-    const taken = await (asksOwn ? this.#takeGreeted(request) : this.#lender.take(request))
+    const taken = await (asksOwn
+      ? this.#takeGreeted(request, isForData)
+      : this.#lender.take(request))
     const { link, route: report, stay, isDetour, isShortage = false } = taken
     const { peerId } = report.executedBy
     this.isAtWorker = isCitus(owner.cluster) && !owner.isCoordinatorAt(peerId)
@@ -442,6 +445,7 @@ export class Routes {
       cluster,
       wasSplit,
       wasPrimary: owner.isPrimaryAt(peerId),
+      differedHere: differsHere(owner),
       takenMs: this.#nowMs,
       isMovable: access === 'read' && !asksOwn && cluster === null,
       link,
@@ -466,10 +470,12 @@ export class Routes {
   }
 
   /** Takes the server that the node greets as: its own whatever the load, or else the primary. */
-  async #takeGreeted(request: TakeRequest): ReturnType<ServerTargets['take']> {
+  async #takeGreeted(request: TakeRequest, isForData: boolean): ReturnType<ServerTargets['take']> {
     const { inspection, database } = this.#deps
-    const servers = this.#lender
-    if (inspection.engineOf(database)?.role === 'replica')
+    const [servers, { owner }] = [this.#lender, this]
+    // A replica with other settings than the primary would show the data differently.
+    const isAvoided = isForData && differsHere(owner) && owner.hasWriter()
+    if (inspection.engineOf(database)?.role === 'replica' && !isAvoided)
       try {
         const own = await servers.take({ ...request, hints: { ...request.hints, localOnly: true } })
         // That hint is the node's, so the client gets no advice to leave it out.
@@ -529,6 +535,10 @@ export class Routes {
     }
     this.forget()
   }
+}
+
+function differsHere({ local }: Placed['owner']): boolean {
+  return local !== null && local.otherSettings.length > 0
 }
 
 function isReady({ owner, peerId }: Placed): boolean {

@@ -53,6 +53,8 @@ export interface ServerDefaultsDeps {
 const COMPARE_MS = 900
 /** The databases of one server share a stamp of this age. */
 const STAMP_SHARED_MS = 400
+/** A pooler gives logins the time zone that it remembers, and forgets that without a sign. */
+const POOLER_READING_MS = 10_000
 /** The server logs each refused login and query, so that these are repeated slowly. */
 const RETRY_MS = 5_000
 /** The first logins at a replica wait this long for the primary's defaults. */
@@ -115,7 +117,8 @@ export class ServerDefaults implements DefaultsSource {
     // Behind a pooler, each answer may come from a process with a time of its own.
     const isPooled = watch.sharedName === null && started === this.#loaded.started
     this.#loaded = { started, at: Math.max(Number(loaded), isPooled ? this.#loaded.at : 0) }
-    return `${started}/${this.#loaded.at}/${roles ?? 0}`
+    const period = watch.sharedName === null ? this.#deps.clock.nowMs() / POOLER_READING_MS : 0
+    return `${started}/${this.#loaded.at}/${roles ?? 0}/${Math.floor(period)}`
   }
 
   async read(): Promise<Defaults | null> {

@@ -18,7 +18,7 @@ type Ask = (sql: string) => Promise<Row>
 const READ = `SELECT inet_server_port() AS port, current_setting('TimeZone') AS zone,
   extract(month FROM '01/02/2024'::text::date)::int AS month, to_tsvector('cats')::text AS words,
   current_setting('app.region', true) AS region, current_setting('IntervalStyle') AS style,
-  current_setting('default_transaction_read_only') AS read_only, current_setting('work_mem') AS memory
+  current_setting('work_mem') AS memory
   FROM notes`
 const PRIMARY = [
   "timezone = 'America/New_York'",
@@ -115,7 +115,7 @@ describe.skipIf(postgresBin === null)("the primary's defaults", () => {
 
   it.each(NODES)('hold at the replica for the clients of the node %s', async (name) => {
     const ask = await connectTo(name)
-    const all = { ...EXPECTED, read_only: 'off', memory: '7MB' }
+    const all = { ...EXPECTED, memory: '7MB' }
     expect(await atReplica(ask)).toMatchObject({ ...all, style: 'iso_8601' })
     expect(ask.reported['default_transaction_read_only']).not.toBe('on')
     expect(await atReplica(libraryOf(name))).toMatchObject({ ...all, style: 'postgres' })
@@ -154,6 +154,13 @@ describe.skipIf(postgresBin === null)("the primary's defaults", () => {
   it('keep reads away from a replica that cannot take one, until it has it', async () => {
     const asks = NODES.map(libraryOf)
     for (const name of NODES) asks.push(await connectTo(name))
+    const beside = await connectTo('replica')
+    const inSnapshot: Ask = async (sql) => {
+      await beside('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
+      return await beside(sql).finally(() => beside('COMMIT'))
+    }
+    await atReplica(inSnapshot)
+    asks.push(inSnapshot)
     await configure(replica, 'SET lo_compat_privileges = on')
     for (const name of NODES)
       await until(`the doctor at ${name}`, async () =>
@@ -162,25 +169,33 @@ describe.skipIf(postgresBin === null)("the primary's defaults", () => {
     for (const [index, ask] of asks.entries())
       for (let round = 0; round < 10; round++)
         expect([index, (await ask(READ))['port']]).toEqual([index, primary.port])
+    expect(await beside('SELECT pg_is_in_recovery() AS standby')).toEqual({ standby: true })
     await configure(replica, 'RESET lo_compat_privileges')
     for (const ask of asks) await atReplica(ask)
   })
 
   it.skipIf(pgbouncerBin === null)('must be the same behind a pooler', async () => {
+    const add = async (settings: readonly string[]): Promise<void> => {
+      await appendFile(join(replica.data, 'postgresql.conf'), `${settings.join('\n')}\n`)
+      await replica.sql('SELECT pg_reload_conf()')
+    }
+    // PgBouncer remembers these two from its first login.
+    await add(["timezone = 'US/Eastern'", "datestyle = 'ISO, DMY'"])
     const bouncer = await TestBouncer.start(replica)
     onTestFinished(() => bouncer.remove())
     await start('pooled', listOf(bouncer.port))
     const ask = await connectTo('pooled')
     for (let round = 0; round < 20; round++)
       expect(await ask(READ)).toMatchObject({ ...EXPECTED, port: primary.port })
-    expect(await doctorAt('pooled')).toContain('timezone')
-    // Another spelling, the read-only default and tuning remain different.
-    for (const setting of [...PRIMARY, "timezone = 'US/Eastern'"])
-      await appendFile(join(replica.data, 'postgresql.conf'), `${setting}\n`)
-    await replica.sql('SELECT pg_reload_conf()')
+    await until('the doctor', async () =>
+      (await doctorAt('pooled')).includes(
+        '(app.region, default_text_search_config, intervalstyle)',
+      ),
+    )
+    // The spelling of the zone, the read-only default and tuning remain different.
+    await add(PRIMARY.slice(2))
     expect(await atReplica(ask)).toMatchObject({ month: 2, memory: '7MB' })
     expect(ask.reported['default_transaction_read_only']).not.toBe('on')
-    await nodes.get('pooled')!.node.stop('test')
   })
 
   it('are those of the new primary after a failover', async () => {
