@@ -42,7 +42,9 @@ describe.skipIf(postgresBin === null)("the primary's defaults", () => {
     const [port, dataDir] = [await freePort(), join(folder, name)]
     const node = await createNode({
       ...{ name, dataDir, listen: '127.0.0.1:0', latencyThreshold: '60s', overloadDwell: '0ms' },
-      seeds: /replica|bare/.test(name) ? nodes.get('primary')!.node.tcpMultiaddrs.slice(0, 1) : [],
+      seeds: /replica|bare|pooled/.test(name)
+        ? nodes.get('primary')!.node.tcpMultiaddrs.slice(0, 1)
+        : [],
       postgres: { listen: `127.0.0.1:${port}` },
       ...(url !== null && { databases: { shop: url } }),
     })
