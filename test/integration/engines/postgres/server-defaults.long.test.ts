@@ -15,7 +15,7 @@ import { runRdbHere } from '../../../support/processes/rdb-here.ts'
 type Row = Record<string, unknown>
 type Ask = (sql: string) => Promise<Row>
 
-const READ = `SELECT inet_server_port() AS port, current_setting('TimeZone') AS zone,
+const READ = `SELECT current_setting('port')::int AS port, current_setting('TimeZone') AS zone,
   extract(month FROM '01/02/2024'::text::date)::int AS month, to_tsvector('cats')::text AS words,
   current_setting('app.region', true) AS region, current_setting('IntervalStyle') AS style,
   current_setting('work_mem') AS memory
