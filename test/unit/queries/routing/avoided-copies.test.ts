@@ -33,6 +33,7 @@ function setUp() {
     },
     copyAt: (id: string) => copies.get(id) ?? null,
     engineAt: () => undefined,
+    kindAt: () => ({ otherSettings: [] }),
     candidates: peers,
     reads: {
       silence: { isSilent: (id: string) => copies.get(id)?.isSilent === true },
