@@ -4,7 +4,6 @@
  */
 import { MeshError } from '../../../base/errors.ts'
 import type { ServerReport } from '../../../mesh/membership/core/types.ts'
-import type { ServerDefaults } from '../defaults/server-defaults.ts'
 import { checkParameters, normalized, parametersOf } from '../target/connection-parameters.ts'
 import { parseConnectionUri, type ConnectionParameters } from '../target/connection-uri.ts'
 import { isKnown } from '../target/parameter-names.ts'
@@ -41,8 +40,19 @@ export interface ConnectionTarget {
     found: FoundServer | null
     watched?: WatchedServer
     moves?: number
-    defaults?: Pick<ServerDefaults, 'epoch' | 'forLogin'>
+    /** Implemented by `ServerDefaults`. */
+    defaults?: { readonly epoch: number; forLogin(user: string): Promise<LoginPlan> }
   }
+}
+
+/** How a new connection gets the primary's defaults. */
+export interface LoginPlan {
+  /** Parameters for its login. */
+  readonly carried: ReadonlyMap<string, string>
+  /** The primary's read-only default, if the connection must report it without having it. */
+  readonly readOnly: string | undefined
+  /** The connection is outdated once `ServerDefaults.epoch` differs. */
+  readonly epoch: number
 }
 
 /** The server whose role and positions the node knows. Its address may lead to others, too. */

@@ -9,6 +9,7 @@ import { background } from '../../../base/background.ts'
 import { notStarted } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { waitAtMost, type Clock } from '../../../base/time/clock.ts'
+import type { LoginPlan } from '../connections/connection-target.ts'
 import { dateOrderIn } from '../connections/session-check.ts'
 import { codeOf } from '../error-fields.ts'
 import { textOf } from '../server-error.ts'
@@ -22,16 +23,6 @@ export interface DefaultsSource {
   /** Returns a text that changes whenever the defaults may have changed. */
   stamp(): Promise<string | null>
   read(): Promise<Defaults | null>
-}
-
-/** How a new connection gets the primary's defaults. */
-export interface LoginPlan {
-  /** Parameters for its login. */
-  readonly carried: Defaults
-  /** The primary's read-only default, if the connection must report it without having it. */
-  readonly readOnly: string | undefined
-  /** The connection is outdated once `ServerDefaults.epoch` differs. */
-  readonly epoch: number
 }
 
 export interface ServerDefaultsDeps {

@@ -246,7 +246,7 @@ export class ClientPool implements BudgetMember {
     return this.#alike?.defaultsEpoch === this.#defaultsEpoch ? this.#alike.defaults : null
   }
 
-  /** Whether a new login would lead to the same server, and get the same defaults of the primary. */
+  /** Whether a new login would lead to the same server, and get the same defaults. */
   #isCurrent(on: PooledConnection): boolean {
     if (on.defaultsEpoch !== this.#defaultsEpoch) return false
     return on.client.leadsTo(this.#target.choice.found) && !this.isStray(on)
