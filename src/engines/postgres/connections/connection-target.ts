@@ -36,7 +36,23 @@ export interface ConnectionTarget {
   /** Parameters without a meaning here, which may be misspelt. */
   readonly unknown: readonly string[]
   /** The host where the server was found, to which every connection goes. */
-  readonly choice: { found: FoundServer | null; watched?: WatchedServer; moves?: number }
+  readonly choice: {
+    found: FoundServer | null
+    watched?: WatchedServer
+    moves?: number
+    /** Implemented by `ServerDefaults`. */
+    defaults?: { readonly epoch: number; forLogin(user: string): Promise<LoginPlan> }
+  }
+}
+
+/** How a new connection gets the primary's defaults. */
+export interface LoginPlan {
+  /** Parameters for its login. */
+  readonly carried: ReadonlyMap<string, string>
+  /** The primary's read-only default, if the connection must report it without having it. */
+  readonly readOnly: string | undefined
+  /** The connection is outdated once `ServerDefaults.epoch` differs. */
+  readonly epoch: number
 }
 
 /** The server whose role and positions the node knows. Its address may lead to others, too. */
@@ -51,7 +67,7 @@ export interface FoundServer {
   /** How often the address had moved to another server before. */
   readonly moves?: number | undefined
   /** How the server reads a date such as 01/02/2024: MDY, DMY or YMD. Null: unknown. */
-  readonly dateOrder: string | null
+  dateOrder: string | null
   /** A pooler in front of the server refuses startup options. */
   readonly refusesOptions: boolean
   /** Starts a new search, because a new session no longer meets the URL's demands. */
