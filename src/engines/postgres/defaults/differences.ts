@@ -19,10 +19,21 @@ export function differencesOf(primary: Defaults, { values, hidden }: LoginDefaul
     const isSerializable = name === 'default_transaction_isolation' && value === 'serializable'
     const wanted = isSerializable ? 'repeatable read' : value
     const exists = values.has(name) || name.includes('.')
+    if (
+      name.endsWith('_timeout') &&
+      classOf(name) === 'behaviour' &&
+      isShorter(wanted, values.get(name))
+    )
+      continue
     if (exists && classOf(name) !== null && !hidden.has(name) && values.get(name) !== wanted)
       differences.set(name, wanted)
   }
   return differences
+}
+
+/** A replica for reports often has a longer timeout than the primary, and keeps it. 0 is none. */
+function isShorter(timeoutMs: string, otherMs = '0'): boolean {
+  return (Number(timeoutMs) || Infinity) < (Number(otherMs) || Infinity)
 }
 
 /** Returns the names of those `wanted` settings with which a login could get another answer. */

@@ -47,6 +47,21 @@ describe('the defaults of a replica', () => {
   })
 })
 
+it.each([
+  ['30000', '0', []],
+  ['30000', '60000', []],
+  ['30000', '1000', ['30000']],
+  ['0', '1000', ['0']],
+])(
+  'a replica takes a timeout of %s for its own of %s only if that is longer',
+  (wanted, own, taken) => {
+    const replica = { values: mapOf({ statement_timeout: own }), hidden: new Set<string>() }
+    expect([...differencesOf(mapOf({ statement_timeout: wanted }), replica).values()]).toEqual(
+      taken,
+    )
+  },
+)
+
 describe("the primary's defaults on the wire", () => {
   it('keep their values, and lose the longest of an application first', () => {
     const kept = { search_path: '"größe", a&b=c', 'app.region': '' }
