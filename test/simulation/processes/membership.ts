@@ -89,6 +89,7 @@ export class SimulatedMembership {
       mesh: {
         traffic: { handleRequest: () => undefined },
         connectedPeers: () => [...this.#members.keys()].filter((peerId) => this.isUp(peerId)),
+        onConnection: () => () => undefined,
         handle: (protocol: string, handler: (stream: ByteStream) => void) =>
           Promise.resolve(void this.#streamHandlers.set(protocol, handler)),
         onRequest: (protocol: string, _bytesMax: number, handler: Answering) =>

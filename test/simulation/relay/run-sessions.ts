@@ -89,7 +89,7 @@ export async function runSessions({ programs, seed, fault, lags, leavesAtRest }:
     if (clients.some(({ isGreeted }) => !isGreeted) || ++messages !== fault?.after) return
     await turn()
     transcript.push(`FAULT: ${fault.kind}`)
-    if (fault.kind === 'cancel') for (const { session } of clients) session.cancel()
+    if (fault.kind === 'cancel') for (const { session } of clients) void session.cancel()
     if (GOODBYES.some((kind) => kind === fault.kind)) leave(clients[0]!, fault.kind)
     for (const server of [primary, replica])
       for (const loan of [...server.loans].filter((one) => one === (only ?? one)))
