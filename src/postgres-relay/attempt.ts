@@ -16,6 +16,7 @@ import type { Permit } from '../databases/copies/gate.ts'
 import { cancelledError } from '../engines/engine-errors.ts'
 import type { ServerLink } from '../engines/postgres/links/server-link.ts'
 import type { StatementKind } from '../engines/postgres/statements/statement-kinds.ts'
+import { NOT_REPLICATED } from '../engines/postgres/statements/unreplicated.ts'
 import type { WorkerStatements } from '../engines/postgres/statements/worker-statements.ts'
 import type { ReportFields } from '../postgres-protocol/wire/server-messages.ts'
 import { isolationQuestion, isReadCommittedOn, READ_COMMITTED } from './blocks/default-isolation.ts'
@@ -50,6 +51,13 @@ const MOVE_BLOCK_AFTER_MS = 1_000
 const ROLLBACK_MS = 500
 /** A move waits this long for the rows that are left in the unnamed portal. */
 const PORTAL_REST_MS = 500
+const FOREIGN_AT_REPLICA: ReportFields = {
+  S: 'WARNING',
+  V: 'WARNING',
+  C: '01000',
+  M: NOT_REPLICATED.message,
+  H: NOT_REPLICATED.nextStep,
+}
 /** The classes of SQLSTATEs for a wrong value, a missing right or a missing object. */
 const WRONG_SETTING = /^(?:22|42)/
 
@@ -299,7 +307,8 @@ export class Attempt {
     const refusal = cause ?? (routes.isAtWorker ? BEGUN_ON_WORKER : SNAPSHOT_ON_REPLICA)
     if (cause === null) {
       if (this.#mayWrite) exchange.traits.habit.handleMoved(clock.nowMs(), backend.block)
-      if (!this.#canMove(kinds)) return this.#stayOrRefuse(kinds, refusal)
+      if (!this.#canMove(kinds) || this.#keepsSnapshotForForeignTable(kinds))
+        return this.#stayOrRefuse(kinds, refusal)
     }
     const [{ block, link }, rest] = [backend, new PortalRest()]
     block.hasPortalRows &&= unnamedPortalUses(this.request.messages)[0] !== 'replaces'
@@ -315,6 +324,12 @@ export class Attempt {
     if (backend.link !== null) exchange.abandon()
   }
 
+  /** A move would fail a block that has its one snapshot, so it reads a foreign table in place. */
+  #keepsSnapshotForForeignTable(kinds: Kinds): boolean {
+    if (kinds === null || this.#exchange.backend.block.snapshots !== 'none') return false
+    return kinds.some(readsForeignTable) && kinds.every(({ effect }) => effect === 'read')
+  }
+
   /** A block that cannot move stays, unless the statements must not run where it is. */
   #stayOrRefuse(kinds: Kinds, refusal: ReportFields): void {
     const { translator, backend, routes, traits } = this.#exchange
@@ -324,7 +339,10 @@ export class Attempt {
     const mustNotRun = translator.isFailed
       ? routes.isAtWorker && (kinds?.length ?? 0) > 1
       : routes.isAtWorker || kinds?.some(isWrongAtReplica) === true
-    if (!mustNotRun) return
+    if (!mustNotRun) {
+      if (kinds?.some(readsForeignTable) === true) this.#exchange.warn(FOREIGN_AT_REPLICA)
+      return
+    }
     traits.staysAtPrimary = true
     throw new ServerRefusal(refusal)
   }
@@ -493,6 +511,15 @@ export class Attempt {
 }
 
 /** Whether a replica would give a wrong answer, or an error that no application expects. */
-function isWrongAtReplica({ isGrantedByReplica, server, effect }: StatementKind): boolean {
-  return isGrantedByReplica === true || (server === 'primary' && effect === 'read')
+function isWrongAtReplica(kind: StatementKind): boolean {
+  const { isGrantedByReplica, server, effect } = kind
+  return (
+    isGrantedByReplica === true ||
+    (server === 'primary' && effect === 'read' && !readsForeignTable(kind))
+  )
+}
+
+/** Most foreign tables lead to the same place from every server, so a warning is enough. */
+function readsForeignTable({ unreplicated }: StatementKind): boolean {
+  return unreplicated === 'foreign-table'
 }

@@ -70,11 +70,10 @@ export class Request {
     return this.#classes?.kinds ?? null
   }
 
-  /** The statements that it names; null if a text is unknown, or has no statement. */
+  /** The statements that it names; null if one is unknown, and so would pass for an empty one. */
   get wholeKinds(): Kinds {
     const { named, bindsUnknown } = this.texts
-    const isEmpty = (sql: string): boolean => this.kindsOf([sql])?.length === 0
-    return bindsUnknown === true || named?.some(isEmpty) === true ? null : this.kindsOf(named)
+    return bindsUnknown === true ? null : this.kindsOf(named)
   }
 
   /** The statements that it runs, in order. */

@@ -9,7 +9,7 @@ import { SqlLexer } from './lexer.ts'
 export interface NestingLimits {
   /** Brackets of any kind, CASE, and each operator or NOT directly behind another. */
   readonly levels: number
-  /** Parentheses that open a query, as in `((SELECT`, count only against this limit. */
+  /** Needless parentheses around a query, as in `((SELECT`, count only against this limit. */
   readonly withQueries: number
 }
 
@@ -20,6 +20,11 @@ export interface NestingLimits {
 export const NESTING_LIMITS: NestingLimits = { levels: 2_000, withQueries: 50_000 }
 
 const QUERY_STARTS: ReadonlySet<string> = new Set(['SELECT', 'WITH', 'VALUES', 'FROM', 'TABLE'])
+
+/** A query behind these, or at the start of the text, is no subquery. */
+const BEFORE_QUERY = /^(?:;|UNION|INTERSECT|EXCEPT|ALL|DISTINCT|NAME)$/
+/** These end the operand of a NOT. */
+const AFTER_NOT = /^(?:[,;]|AND|OR|WHEN|SELECT)$/
 
 interface Level {
   readonly isCase: boolean
@@ -44,6 +49,9 @@ export function exceededLimit(sql: string, limits: NestingLimits): number | null
   const levels: Level[] = []
   /** The operators, and the opening parentheses behind them, directly before the current token. */
   let [operators, parentheses] = [0, 0]
+  /** The NOTs that are still open, as in `NOT a = NOT b = NOT c`. */
+  let nots = 0
+  let before = ';'
   /** `t.case` and `AS end` are names. */
   let isName = false
   for (;;) {
@@ -55,6 +63,10 @@ export function exceededLimit(sql: string, limits: NestingLimits): number | null
       continue
     }
     let depth = (levels.at(-1)?.depth ?? 0) + Math.max(0, operators - 1)
+    if (parentheses > 0 && QUERY_STARTS.has(token) && !BEFORE_QUERY.test(before)) depth++
+    if (token === 'NOT' && operators > 0) nots++
+    else if (AFTER_NOT.test(token)) nots = 0
+    before = token
     for (; parentheses > 0; parentheses--, operators = 0)
       levels.push({ isCase: false, depth: QUERY_STARTS.has(token) ? depth : ++depth })
     operators = kind === 'operator' || token === 'NOT' ? operators + 1 : 0
@@ -65,7 +77,7 @@ export function exceededLimit(sql: string, limits: NestingLimits): number | null
       while (levels.at(-1)?.isCase === true) levels.pop()
       levels.pop()
     }
-    if (depth > limits.levels) return limits.levels
+    if (Math.max(depth, nots) > limits.levels) return limits.levels
     if (kind === null) return null
   }
 }

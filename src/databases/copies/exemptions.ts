@@ -1,7 +1,6 @@
 /**
  * All ways past the gate. Each function returns a permit that needs no check of the copy, or null
- * if its exemption does not apply. An empty or unknown statement is exempt only at the primary, or
- * where its snapshot has been checked before.
+ * if its exemption does not apply. A statement whose text is unknown is exempt only at the primary.
  */
 import type { StatementKind } from '../../engines/postgres/statements/statement-kinds.ts'
 import { Permit, type Exemption } from './permit.ts'
@@ -11,7 +10,7 @@ export const KEEPS_SNAPSHOT = /^SET TRANSACTION ISOLATION LEVEL (?:REPEATABLE RE
 
 /** Messages of a PostgreSQL client that are sent together. */
 export interface Batch {
-  /** The statements that it prepares or runs. Null if one of them is empty or unknown. */
+  /** The statements that it prepares or runs. Null if one of them is unknown. */
   readonly named: readonly StatementKind[] | null
   /** The statements that it runs, in order. */
   readonly run: readonly StatementKind[] | null
@@ -67,7 +66,7 @@ export function exemptionOf(
   { isOpen, hasSnapshot, isReadCommitted }: Block,
 ): Exemption | 'if-read-committed' | null {
   if (named === null) return null
-  // Messages that name no statement can only go on with a portal, which has its snapshot.
+  // A batch without statements is a ping, or goes on with a portal, which has its snapshot.
   if (named.every(({ shows }) => shows === 'nothing')) return 'reads-nothing'
   if (hasSnapshot && !named.some(ends)) return 'same-snapshot'
   const rest = hasSnapshot && run?.length === named.length ? run.slice(run.findIndex(ends)) : []

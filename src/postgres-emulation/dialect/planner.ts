@@ -2,6 +2,7 @@
  * Turns a session's statements into plans. A statement about rows that PostgreSQL would run is
  * translated by its types (`typed/`). For all others, plan-statement.ts changes single tokens.
  */
+import { checkNesting } from '../../sql/nesting.ts'
 import { LruMap } from '../../base/core/lru-map.ts'
 import { MeshError } from '../../base/errors.ts'
 import { ParserPool } from '../../engines/postgres/statements/parser-pool.ts'
@@ -179,6 +180,8 @@ export class Planner {
 
   async #planAnew(sql: string, request: PlanRequest): Promise<StatementPlan> {
     const { session, inspection, database } = this.#deps
+    // PostgreSQL's parser needs minutes for a long chain of signs.
+    checkNesting(sql)
     const isOwnSql = session.setting?.('reedbase.dialect') === 'duckdb'
     const statement =
       isOwnSql || sql.length > WHOLE_CHARACTERS_MAX

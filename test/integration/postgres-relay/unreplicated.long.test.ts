@@ -12,7 +12,11 @@ const SCHEMA = `CREATE EXTENSION file_fdw; CREATE SERVER files FOREIGN DATA WRAP
   CREATE TABLE all_rates (value int) PARTITION BY RANGE (value);
   CREATE FOREIGN TABLE rates PARTITION OF all_rates DEFAULT SERVER files OPTIONS (filename 'rates.csv');
   CREATE VIEW shown_rates AS TABLE rates;
+  CREATE SCHEMA own; CREATE TABLE own.rates AS SELECT 0 AS value;
   CREATE SEQUENCE numbers;
+  CREATE VIEW last_number AS SELECT pg_sequence_last_value('numbers')::int AS value;
+  CREATE FUNCTION rate_in(name text, OUT value int) STABLE LANGUAGE plpgsql
+    AS $$ BEGIN EXECUTE 'TABLE ' || name INTO value; END $$;
   CREATE TABLE pg_stat_visits AS SELECT 0 AS value;
   CREATE FUNCTION length(int) RETURNS int STABLE LANGUAGE sql AS 'TABLE pg_stat_visits'`
 
@@ -74,6 +78,8 @@ describe.skipIf(postgresBin === null)("at a replica's node", () => {
     'TABLE rates',
     'TABLE shown_rates',
     'TABLE all_rates',
+    'TABLE last_number',
+    "SELECT * FROM rate_in('rates')",
     'WITH rates AS (TABLE rates) TABLE rates',
     'SELECT last_value::int AS value FROM numbers',
     'SELECT last_value::int AS value FROM pg_sequences',
@@ -90,8 +96,27 @@ describe.skipIf(postgresBin === null)("at a replica's node", () => {
   it('a read-only transaction of the library warns of a foreign table', async () => {
     const { warnings } = await (
       await library()
-    ).transaction('postgres', (one) => one.query('TABLE rates'), { readOnly: true })
+    ).transaction('postgres', (one) => one.query('TABLE rates'), {
+      readOnly: true,
+      route: 'local-only',
+    })
     expect(warnings.map(({ kind }) => kind)).toEqual(['not-replicated'])
+  })
+
+  it('a table with the name of a foreign one stays at the replica if its schema is written', async () => {
+    const { rows } = await (
+      await session()
+    ).query('SELECT inet_server_port() AS port FROM own.rates')
+    expect(rows).toEqual([{ port: replica.port }])
+  })
+
+  it('a block with a snapshot there reads a foreign table with a warning', async () => {
+    const [client, notices] = [await session(), [] as unknown[]]
+    client.on('notice', ({ code }) => notices.push(code))
+    for (const sql of ['BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY', 'TABLE own.rates'])
+      await client.query(sql)
+    expect((await client.query('TABLE rates')).rows).toEqual([{ value: 33 }])
+    expect(notices).toEqual(['01000'])
   })
 
   it('reads that only look like questions about the server see every commit', async () => {

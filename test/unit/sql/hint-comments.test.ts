@@ -122,7 +122,7 @@ describe('the hints of a query', () => {
     const request = toRequest(sql, { database: 'db' })
     const sent = forPeer(request, readHints(sql, {}))
     expect(sent.sql).toBe("/*  rdb: label=gpu */ SELECT /*  rdb: zone=a */ '/*+ rdb: x */'")
-    expect(sent.hints).toEqual({ ...NO_HINTS, zone: 'a' })
+    expect(sent.hints).toEqual({ ...NO_HINTS, zone: 'a', preferRemote: true })
     expect(forPeer(request, NO_HINTS)).toBe(request)
   })
 

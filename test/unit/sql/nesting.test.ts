@@ -14,16 +14,21 @@ describe('the nesting of a statement', () => {
     ['[', ']'],
     ['{a: ', '}'],
     ['1 + abs(', ')'],
+    ['(SELECT ', ')'],
+    ['* FROM (((SELECT ', ')))'],
     ['case when t.end then ', ' end'],
   ])('counts each %s', (open, close) => {
     expect(isDeeperThan(nested(open, close, 5), 5)).toBe(false)
     expect(isDeeperThan(nested(open, close, 6), 5)).toBe(true)
   })
 
-  it.each(['NOT ', '- ', '+', '-+', '~ ', '- /* */ '])('counts a chain of %s', (operator) => {
-    expect(isDeeperThan(nested(operator, '', 2), 5)).toBe(false)
-    expect(isDeeperThan(nested(operator, '', 7), 5)).toBe(true)
-  })
+  it.each(['NOT ', 'NOT a = ', '- ', '+', '-+', '~ ', '- /* */ '])(
+    'counts a chain of %s',
+    (operator) => {
+      expect(isDeeperThan(nested(operator, '', 2), 5)).toBe(false)
+      expect(isDeeperThan(nested(operator, '', 7), 5)).toBe(true)
+    },
+  )
 
   it('adds up levels of different kinds', () => {
     expect(isDeeperThan('SELECT NOT NOT NOT (CASE WHEN [- - 1]', 5)).toBe(true)

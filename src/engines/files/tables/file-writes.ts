@@ -34,8 +34,12 @@ interface Write {
   /** The size of the file before the write. */
   readonly oldBytes: number
   hadWriter: boolean
+  /** The process that had the file open at the last check. */
+  pid?: number | undefined
   /** How the file has grown between the last two checks that found a change. */
   growth: 'none' | 'slow' | 'fast'
+  /** Whether that growth was less than the buffer with which an export writes. */
+  hasGrownByLines: boolean
 }
 
 interface Seen {
@@ -58,6 +62,9 @@ const EXPORT_BYTES_PER_MS = 500
 /** Times without a change after which a file with no visible writer counts as complete. */
 const SHORT_REST_MS = 250
 const LONG_REST_MS = 1_000
+/** A query waits this long for an open file. After 0.5 s, it would leave for another copy. */
+const OPEN_WAIT_MS = 300
+const LOG_NAME = /\.(?:jsonl|ndjson|log)$/i
 /** Programs write whole buffers, whose size is a multiple of this, until they close the file. */
 const BUFFER_BYTES = 4_096
 const LARGE_BYTES = 2 ** 20
@@ -125,7 +132,7 @@ export class FileWrites {
 
 function begin(kind: Write['kind'], stat: FileStat, oldBytes: number, sinceMs: number): Write {
   const from = { wallMs: sinceMs, bytes: stat.size }
-  return { kind, sinceMs, from, oldBytes, hadWriter: false, growth: 'none' }
+  return { kind, sinceMs, from, oldBytes, hadWriter: false, growth: 'none', hasGrownByLines: false }
 }
 
 function noteChange(seen: Seen, stat: FileStat, wallMs: number): void {
@@ -138,12 +145,15 @@ function noteChange(seen: Seen, stat: FileStat, wallMs: number): void {
     const mayBeAppending = seen.hasLogger || seen.wasAppended || write !== null
     const isRewritten = stat.size < before.size || (stat.size === before.size && !mayBeAppending)
     if (stat.ino !== before.ino) seen.write = begin('new', stat, 0, wallMs)
-    else if (isRewritten && write?.kind !== 'rewritten')
+    // No query may have seen the end of the last export, so a file that shrinks begins a new one.
+    else if (isRewritten && (write?.kind !== 'rewritten' || stat.size < before.size))
       seen.write = begin('rewritten', stat, before.size, wallMs)
     else if (write === null) seen.write = begin('grown', stat, before.size, wallMs)
     else if (isRewritten) write.growth = 'none'
-    else if (stat.size > before.size)
+    else if (stat.size > before.size) {
       write.growth = isSlow(stat.size - before.size, wallMs - seen.seenAtMs) ? 'slow' : 'fast'
+      write.hasGrownByLines = before.size > 0 && stat.size < before.size + BUFFER_BYTES
+    }
   }
   seen.stat = stat
   seen.seenAtMs = wallMs
@@ -161,6 +171,9 @@ function judge(
   const { kind, sinceMs } = write
   const open = writers.files.get(stat.ino)
   if (open?.isAppendOnly === true) return null
+  if (open !== undefined && write.hadWriter && open.pid !== write.pid)
+    write.from = { wallMs, bytes: stat.size }
+  write.pid = open?.pid ?? write.pid
   const ageMs = wallMs - write.from.wallMs
   const isLog =
     ageMs >= WRITE_MS_MAX ||
@@ -168,9 +181,10 @@ function judge(
   if (open !== undefined) {
     // An export leaves its file empty for as long as its query runs.
     const hasRested = stat.size > 0 && wallMs - changedAtMs >= OPEN_REST_MS
-    seen.hasLogger = isLog || hasRested || (kind === 'grown' && seen.hasLogger)
+    seen.hasLogger =
+      isLog || hasRested || writesLines(path, stat, write) || (kind === 'grown' && seen.hasLogger)
     write.hadWriter = true
-    return seen.hasLogger ? null : { kind, hasEvidence: true, waitUntilMs: sinceMs + LONG_REST_MS }
+    return seen.hasLogger ? null : { kind, hasEvidence: true, waitUntilMs: sinceMs + OPEN_WAIT_MS }
   }
   const isCovered = writers.covers(path)
   if (isCovered) seen.hasLogger = false
@@ -189,6 +203,16 @@ function judge(
     hasEvidence: kind === 'rewritten' || write.growth !== 'none',
     waitUntilMs: endMs <= wallMs + LONG_REST_MS ? endMs : sinceMs + LONG_REST_MS,
   }
+}
+
+/**
+ * Whether a program writes single lines to the file, as after `program > events.jsonl`. A file that
+ * replaces an earlier version is more often an export, unless its format is that of logs.
+ */
+function writesLines(path: string, { size }: FileStat, { kind, hasGrownByLines }: Write): boolean {
+  if (size % BUFFER_BYTES === 0) return false
+  if (LOG_NAME.test(path)) return size < BUFFER_BYTES || hasGrownByLines
+  return kind === 'new' && hasGrownByLines
 }
 
 /** How long a file must be unchanged if no visible process has it open. */

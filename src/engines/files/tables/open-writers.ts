@@ -14,6 +14,8 @@ export interface OpenFile {
   /** Whether each writer has opened the file to append, as `>>` and loggers do. */
   readonly isAppendOnly: boolean
   readonly size: number
+  /** The oldest process that has the file open, which is the shell of a pipeline. */
+  readonly pid?: number
 }
 
 export interface OpenWriters {
@@ -73,7 +75,7 @@ function addWriter(files: Map<number, OpenFile>, pid: number, fd: string): void 
   if ((flags & WRITE_FLAGS) === 0) return
   const { ino, size } = statSync(link)
   const isAppendOnly = (flags & APPEND_FLAG) !== 0 && files.get(ino)?.isAppendOnly !== false
-  files.set(ino, { isAppendOnly, size })
+  files.set(ino, { isAppendOnly, size, pid })
 }
 
 function isOwnLocalFile(path: string): boolean {

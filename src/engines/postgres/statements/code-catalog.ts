@@ -99,7 +99,13 @@ export class CodeCatalog {
       else await checked
     }
     // An old map also serves while the server cannot be asked for a newer one.
-    const effects = (this.#code.map ?? ONLY_BUILT_IN).effectsOf(names)
+    const map = this.#code.map ?? ONLY_BUILT_IN
+    let effects = map.effectsOf(names)
+    // IMPORT FOREIGN SCHEMA often repeats the names of local tables.
+    if ((effects & Effect.readsForeignTable) !== 0) {
+      const tables = used.tables.filter((name) => !map.isOrdinaryTable(name))
+      effects &= map.effectsOf(allNamesOf({ ...used, tables })) | ~Effect.readsForeignTable
+    }
     const isCheck = (effects & Effect.asksPrimary) !== 0 && this.checksServer(used)
     return isCheck ? (effects & ~Effect.asksPrimary) | Effect.asksOwnServer : effects
   }

@@ -86,7 +86,7 @@ const EFFECTS = SUBJECTS.recovery - 1
  * - `read`, `write`: code that runs when a relation is read, or changed.
  * - `opaque`: a foreign table, or a domain with its checks.
  * - `primary`: an unlogged table or sequence. `sequence`: another sequence.
- * - `foreign`: a foreign table, or a table that has one as a partition or child.
+ * - `foreign`: a foreign table, or a table that has one as a partition or child, with its schema.
  * - `own`: a user's table whose name begins like those of PostgreSQL.
  * - `table`: a relation that stores rows, or a view of PostgreSQL itself.
  * - `cascade`: a change of this table may change others. `operator`: code that runs without its
@@ -117,6 +117,7 @@ export const RETURNS_CURSOR = 'refcursor'
 
 export const SETVAL = 'setval('
 
+const SEQUENCE_STATE = /^pg_(?:sequences|sequence_last_value\(|get_sequence_data\()$/
 const SESSION_LOCK = /^pg_(?:try_)?advisory_lock(?:_shared)?\($/
 const TRANSACTION_LOCK = /^pg_(?:try_)?advisory_xact_lock(?:_shared)?\($/
 const SET_OR_LISTEN =
@@ -159,6 +160,8 @@ export class CodeMap {
   readonly #volatile = new Set<string>()
   /** The relations with code behind them, and the functions with a body as `name(`. */
   readonly #stored = new Set<string>()
+  /** The relations of the kind `foreign`, as `schema.name`. */
+  readonly #foreign = new Set<string>()
   /** The code that has a `lastval()` of its own, or of the write that runs it. */
   readonly #withOwnLastval = new Set<string>()
   /** The effects of operators and casts, which any statement may use without naming them. */
@@ -184,6 +187,9 @@ export class CodeMap {
     const settingNames = new Set<string>()
     const localNames = new Set<string>()
     const withBody = new Set(objects.flatMap(([kind, name]) => (kind === 'function' ? name : [])))
+    const ofComputedSql = objects.some(([kind]) => kind === 'foreign')
+      ? Effect.readsForeignTable
+      : 0
     for (const [kind, written, code] of objects) {
       const name = written.toLowerCase()
       const key = keyOf(kind, name)
@@ -192,7 +198,11 @@ export class CodeMap {
         continue
       }
       if (kind === 'sequence') this.#add(key, Effect.readsSequence)
-      if (kind === 'foreign') this.#add(key, Effect.readsForeignTable)
+      if (kind === 'foreign') {
+        this.#add(key, Effect.readsForeignTable)
+        this.#foreign.add(`${code}.${written}`)
+        continue
+      }
       if (kind === 'read' || kind === 'function') this.#stored.add(key)
       if (kind === 'primary') this.#add(key, Effect.needsPrimary)
       if (mayDoAnything(kind, name, code)) this.#add(key, Effect.runs)
@@ -225,7 +235,7 @@ export class CodeMap {
         else if (!CONTEXT_SETTINGS.includes(setting)) this.#add(key, Effect.hidesLocalSetting)
       this.#add(key, stateShownBy(code))
       if (showsXidAge(code)) this.#add(key, Effect.asksPrimary | SUBJECTS.age)
-      if (COMPUTED_SQL.test(code)) this.#add(key, SUBJECTS.data)
+      if (COMPUTED_SQL.test(code)) this.#add(key, SUBJECTS.data | ofComputedSql)
       if (REFUSES.test(code)) this.#add(key, SUBJECTS.refusal)
       if (code === RETURNS_CURSOR) this.#add(key, Effect.asksOwnServer)
       const used = namesIn(code)
@@ -268,6 +278,15 @@ export class CodeMap {
   /** Whether the map has the code of this relation, or of the function `name(`. */
   hasCode(name: string): boolean {
     return this.#stored.has(name)
+  }
+
+  /**
+   * Whether the schema in a relation's name shows that it is no foreign table, nor a view of one.
+   */
+  isOrdinaryTable(qualified: string): boolean {
+    const [schema, name, ...more] = qualified.split('.')
+    if (name === undefined || more.length > 0 || schema === '') return false
+    return !this.#foreign.has(qualified) && !this.hasCode(name.toLowerCase())
   }
 
   /** Returns what a statement with these names asks about, also in the code behind them. */
@@ -356,7 +375,7 @@ export function stateShownBy(code: string): number {
 /** An object without code is a volatile function, a sequence, or a foreign or unlogged table. */
 function definitionOf([kind, written, code]: StoredObject): Definition[] {
   if (kind === 'trigger' || kind === 'fires' || kind === 'write') return []
-  if (kind === 'table' || kind === 'own') return []
+  if (kind === 'table' || kind === 'own' || kind === 'foreign') return []
   const lower = written.toLowerCase()
   const name = kind === 'volatile' || kind === 'operator' ? keyOf(kind, lower) : lower
   const varies =
@@ -391,7 +410,7 @@ function builtInSubject(name: string): number {
 function builtInEffects(name: string): number {
   if (name === 'insert' || name === 'default') return Effect.usesSequence
   if (name === 'lastval(') return Effect.readsLastval
-  if (name === 'pg_sequences') return Effect.readsSequence
+  if (SEQUENCE_STATE.test(name)) return Effect.readsSequence
   if (name === SETVAL) return Effect.setsSequence
   if (NOW.test(name)) return Effect.readsNow
   if (CLOCK.test(name)) return Effect.readsClock

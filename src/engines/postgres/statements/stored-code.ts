@@ -43,7 +43,8 @@ export const CODE_VERSION = `pg_catalog.concat_ws('.', 'code',
   ${sumOf(USES_OF_FUNCTIONS)}, '')`
 export const VERSION_QUERY = `SELECT ${CODE_VERSION}`
 /** The same, followed by the version of sequences, and of unlogged and foreign tables. */
-export const FULL_VERSION = `pg_catalog.concat(${CODE_VERSION}, ${sumOf(ONLY_AT_PRIMARY)})`
+export const FULL_VERSION = `pg_catalog.concat(${CODE_VERSION}, ${sumOf(ONLY_AT_PRIMARY)}, '.',
+  ${sumOf(`pg_catalog.pg_inherits WHERE inhrelid IN (SELECT ftrelid FROM pg_catalog.pg_foreign_table)`)}, '.')`
 /** The same, followed by the version of the names, foreign keys and partitions of all tables. */
 const TABLES_VERSION = `pg_catalog.concat_ws('.', ${FULL_VERSION},
   (SELECT pg_catalog.sum(pg_catalog.hashtext(pg_catalog.concat(oid, relname)))
@@ -107,8 +108,9 @@ WITH stored AS (
   UNION ALL SELECT DISTINCT 'table', relname, NULL FROM pg_class
     WHERE relkind IN ('r', 'p', 'm', 'f') AND relpersistence <> 't' OR relkind = 'v' AND oid < ${FIRST_USER_OID}
   UNION ALL SELECT CASE WHEN relpersistence = 'u' THEN 'primary' WHEN relkind = 'S' THEN 'sequence' ELSE 'foreign' END,
-    relname, NULL FROM ${ONLY_AT_PRIMARY}
-  UNION ALL SELECT 'foreign', relname, NULL FROM pg_class WHERE relkind <> 'f' AND oid IN (
+    relname, CASE relkind WHEN 'f' THEN (SELECT nspname FROM pg_namespace WHERE oid = relnamespace) END FROM ${ONLY_AT_PRIMARY}
+  UNION ALL SELECT 'foreign', relname, (SELECT nspname FROM pg_namespace WHERE oid = relnamespace)
+    FROM pg_class WHERE relkind <> 'f' AND oid IN (
     WITH RECURSIVE above (oid) AS (SELECT ftrelid FROM pg_foreign_table
       UNION SELECT inhparent FROM pg_inherits JOIN above ON above.oid = inhrelid) TABLE above)
   UNION ALL SELECT 'own', relname, NULL FROM pg_class

@@ -28,9 +28,12 @@ describe.runIf(process.platform === 'linux')('data files that are open for writi
     return [String(rows[0]?.[0]), ...(result.warnings ?? []).map(({ kind }) => kind)].join(' ')
   }
 
+  /** An export writes whole buffers. JSON lines that come one by one are a log. */
+  const asBuffer = (lines: string): string => lines.padStart(4_096)
+
   it.each([
     ['t.csv', 'n\n1\n2\n', ['n\n10\n', '20\n30\n']],
-    ['j.jsonl', '{"n":1}\n{"n":2}\n', ['{"n":10}\n', '{"n":20}\n{"n":30}\n']],
+    ['j.jsonl', '{"n":1}\n{"n":2}\n', ['{"n":10}\n', '{"n":20}\n{"n":30}\n'].map(asBuffer)],
     ['j.json', '[{"n":1},{"n":2}]', ['[{"n":10},', '{"n":20},{"n":30}]']],
   ])('keeps the old rows of %s, with a warning, until it is closed', async (name, old, parts) => {
     const table = name.charAt(0)

@@ -60,11 +60,27 @@ const CASES: ReadonlyArray<readonly [string, readonly Step[], Parameters<typeof 
     'a slow writer becomes a logger',
     [
       [0, 100, 'export', 'new'],
-      [59_000, 200, 'export', 'new'],
-      [60_000, 300, 'export', null],
-      [60_001, 400, 'export', null],
+      [59_000, 20_000, 'export', 'new'],
+      [60_000, 30_000, 'export', null],
+      [60_001, 40_000, 'export', null],
     ],
     { isNew: true },
+  ],
+  [
+    'a program that writes single lines to a new file is a logger at once',
+    [
+      [0, 100, 'export', 'new'],
+      [100, 200, 'export', null],
+      [200, 90_000, 'export', null],
+    ],
+    { isNew: true },
+  ],
+  [
+    'the next export does not count as the rest of the last one',
+    [
+      [0, 50_000, 'export', 'rewritten'],
+      [4_000_000, 20_000, 'export', 'rewritten'],
+    ],
   ],
   [
     'a logger was there before the node',

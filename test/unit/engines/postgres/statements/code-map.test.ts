@@ -30,10 +30,13 @@ it.each([
   ['SELECT t.add FROM t', 'runs'],
   [
     'SELECT local_tenant(1, 2), rename(1)',
-    'runs escapes tiesTransaction hidesLocalSetting usesSequence writes',
+    'runs escapes tiesTransaction hidesLocalSetting usesSequence readsForeignTable writes',
   ],
   ['SELECT tenant(1)', 'runs leavesState tiesTransaction'],
-  ['SELECT enter (1)', 'runs leavesState pins hidesSetting tiesTransaction writes'],
+  [
+    'SELECT enter (1)',
+    'runs leavesState pins hidesSetting tiesTransaction readsForeignTable writes',
+  ],
   ['INSERT INTO orders', 'runs leavesState pins usesSequence writes'],
   ['SELECT "order"()', 'runs leavesState pins usesSequence writes'],
   ['TABLE locker', 'locks'],
