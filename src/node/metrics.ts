@@ -2,7 +2,7 @@
  * Collects the metrics of all features. Values that the node tracks anyway are read from a snapshot
  * at each scrape; the others are counted as events happen.
  */
-import { Registry } from 'prom-client'
+import { Registry } from '@prometheus-io/client'
 import { counted, gauge, gaugeBy, type Metrics } from '../base/metrics/definition.ts'
 import { MetricsExporter, type MetricsSource } from '../base/metrics/exporter.ts'
 import {

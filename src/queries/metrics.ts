@@ -1,5 +1,5 @@
 /** Metrics that count queries as they end. */
-import type { Registry } from 'prom-client'
+import type { Registry } from '@prometheus-io/client'
 import {
   type Metrics,
   tallied,

@@ -1,5 +1,5 @@
 /** Reads the metrics at each scrape, and returns them as Prometheus text or as samples. */
-import { Counter, Gauge, Registry } from 'prom-client'
+import { Counter, Gauge, Registry } from '@prometheus-io/client'
 import type { ReadDefinition, Series } from './definition.ts'
 
 /** One value of a metric at one moment. */

@@ -1,10 +1,10 @@
 /** The counters and histograms behind observed metrics. */
-import { Counter, Histogram, type Registry } from 'prom-client'
+import { Counter, Histogram, type Registry } from '@prometheus-io/client'
 import type { ObservedDefinition } from './definition.ts'
 
 /**
- * A counter whose increments cost a lookup and an addition. prom-client checks, sorts and joins the
- * labels of each increment; here that waits for the next scrape.
+ * A counter whose increments cost a lookup and an addition. The Prometheus client checks and joins
+ * the labels of each increment; here that waits for the next scrape.
  */
 export class Tally {
   readonly #counts = new Map<string, { readonly values: readonly string[]; count: number }>()

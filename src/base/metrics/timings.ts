@@ -1,14 +1,13 @@
 /**
- * A histogram whose observations cost a lookup and some additions. prom-client checks and joins the
- * labels of each one; here that waits for the next scrape.
+ * A histogram whose observations cost a lookup and some additions. The Prometheus client checks and
+ * joins the labels of each one; here that waits for the next scrape.
  */
 import {
   Histogram,
   type MetricObjectWithValues,
-  type MetricType,
   type MetricValueWithName,
   type Registry,
-} from 'prom-client'
+} from '@prometheus-io/client'
 import type { ObservedDefinition } from './definition.ts'
 
 interface Series {
@@ -52,15 +51,14 @@ export class Timings extends Histogram {
     return Promise.resolve({
       name,
       help,
-      // prom-client declares `MetricType` as an enum, but uses this string at run time.
-      type: 'histogram' as unknown as MetricType,
+      type: 'histogram',
       aggregator: 'sum',
       values,
       collect: () => undefined,
     })
   }
 
-  /** prom-client prefers this method to `get` when it writes its text format. */
+  /** The registry prefers this method to `get` when it writes its text format. */
   getForPromString(): ReturnType<Timings['get']> {
     return this.get()
   }

@@ -1,5 +1,5 @@
 /** Metrics of the paths to peers: round trips, losses, coordinates and two-hop routes. */
-import type { Registry } from 'prom-client'
+import type { Registry } from '@prometheus-io/client'
 import {
   type Counted,
   counted,

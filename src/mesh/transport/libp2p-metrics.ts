@@ -1,15 +1,21 @@
 /**
  * Collects the metrics of libp2p and its modules through libp2p's `metrics` component, in a
  * registry of this node. `@libp2p/prometheus-metrics` is no option: it keeps one map for the whole
- * process (a second or restarted node would show the values of the first), clears prom-client's
- * global registry, which belongs to the application, and names gauges `…_total`, which promtool
- * rejects.
+ * process (a second or restarted node would show the values of the first), clears the Prometheus
+ * client's global registry, which belongs to the application, and names gauges `…_total`, which
+ * promtool rejects.
  *
  * Bytes are counted per connection, as on the wire. Counting them per protocol would mean wrapping
  * every message of every stream, which costs more than it reveals.
  */
 import type { HistogramOptions, Metrics, MultiaddrConnection } from '@libp2p/interface'
-import { Counter, Gauge, Histogram, Registry, type MetricConfiguration } from 'prom-client'
+import {
+  Counter,
+  Gauge,
+  Histogram,
+  Registry,
+  type MetricConfiguration,
+} from '@prometheus-io/client'
 import { OTHER } from '../../base/metrics/definition.ts'
 
 /** Maximum number of values of one label; further ones count as `other`. */

@@ -1,5 +1,5 @@
 /** Metrics that count the events of this node. */
-import type { Histogram, Registry } from 'prom-client'
+import type { Histogram, Registry } from '@prometheus-io/client'
 import { type Metrics, tallied, timed } from '../../base/metrics/definition.ts'
 import { createHistogram, Tally } from '../../base/metrics/observing.ts'
 import type { EventView } from './views.ts'

@@ -1,5 +1,5 @@
 /** Metrics that the application around a node registers. They appear beside the node's own. */
-import { Counter, Gauge, Histogram, Registry } from 'prom-client'
+import { Counter, Gauge, Histogram, Registry } from '@prometheus-io/client'
 import { MeshError } from '../../base/errors.ts'
 import { counterBy, type Metrics } from '../../base/metrics/definition.ts'
 
@@ -71,6 +71,11 @@ const reservedName = /^(?:reedbase|libp2p|nodejs|process)_/
 /** Suffixes that the text format adds itself. */
 const reservedSuffix = /_(?:total|sum|count|bucket|info)$/
 const reservedLabel = /^(?:le|quantile|__.*)$/
+/**
+ * The Prometheus client joins label values with `|` to find a series, so it would merge `a|b`, `c`
+ * with `a`, `b|c`. This extra label keeps them apart. It is not enumerable, so no output shows it.
+ */
+const seriesLabel = '__series'
 
 export class ApplicationRegistry implements ApplicationMetrics {
   readonly registry = new Registry()
@@ -84,20 +89,22 @@ export class ApplicationRegistry implements ApplicationMetrics {
     if (typeof settings.name === 'string' && !settings.name.endsWith('_total'))
       refuse(settings.name, 'the name of a counter must end in _total')
     const metric = new Counter(this.#configuration(settings, 'counter'))
-    const accepts = this.#acceptor(settings)
+    const accept = this.#acceptor(settings)
     return {
       increase: (by = 1, labels = {}) => {
-        if (by >= 0 && Number.isFinite(by) && accepts(labels)) metric.inc({ ...labels }, by)
+        const series = by >= 0 && Number.isFinite(by) ? accept(labels) : null
+        if (series !== null) metric.inc(series, by)
       },
     }
   }
 
   gauge(settings: MetricSettings): ApplicationGauge {
     const metric = new Gauge(this.#configuration(settings, 'gauge'))
-    const accepts = this.#acceptor(settings)
+    const accept = this.#acceptor(settings)
     return {
       set: (value, labels = {}) => {
-        if (typeof value === 'number' && accepts(labels)) metric.set({ ...labels }, value)
+        const series = typeof value === 'number' ? accept(labels) : null
+        if (series !== null) metric.set(series, value)
       },
     }
   }
@@ -120,10 +127,11 @@ export class ApplicationRegistry implements ApplicationMetrics {
       ...configuration,
       ...(buckets === undefined ? {} : { buckets: [...buckets] }),
     })
-    const accepts = this.#acceptor(settings)
+    const accept = this.#acceptor(settings)
     return {
       observe: (value, labels = {}) => {
-        if (Number.isFinite(value) && accepts(labels)) metric.observe({ ...labels }, value)
+        const series = Number.isFinite(value) ? accept(labels) : null
+        if (series !== null) metric.observe(series, value)
       },
     }
   }
@@ -164,14 +172,16 @@ export class ApplicationRegistry implements ApplicationMetrics {
     if (this.registry.getSingleMetric(name) !== undefined) refuse(name, 'the name is taken')
     if (this.registry.getMetricsAsArray().length >= APPLICATION_METRICS_MAX)
       refuse(name, `there are already ${APPLICATION_METRICS_MAX} metrics, the maximum`)
-    return { name, help, labelNames: [...labelNames], registers: [this.registry] }
+    const extra = labelNames.length > 1 ? [seriesLabel] : []
+    return { name, help, labelNames: [...labelNames, ...extra], registers: [this.registry] }
   }
 
   /**
-   * Returns a function that accepts a value if its labels are right and there is room for its
-   * series. It never throws, because metrics must not break what they measure.
+   * Returns a function that gives the labels for the Prometheus client, or null if they are wrong
+   * or there is no room for their series. It never throws, because metrics must not break what they
+   * measure.
    */
-  #acceptor({ labelNames = [] }: MetricSettings): (labels: MetricLabels) => boolean {
+  #acceptor({ labelNames = [] }: MetricSettings): (labels: MetricLabels) => MetricLabels | null {
     const expected = [...labelNames]
     const series = new Set<string>()
     return (labels) => {
@@ -182,10 +192,10 @@ export class ApplicationRegistry implements ApplicationMetrics {
       const key = JSON.stringify(values)
       if (isFit && (series.has(key) || series.size < APPLICATION_SERIES_MAX)) {
         series.add(key)
-        return true
+        return Object.defineProperty({ ...labels }, seriesLabel, { value: key })
       }
       this.#seriesDropped++
-      return false
+      return null
     }
   }
 }

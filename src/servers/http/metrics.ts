@@ -1,5 +1,5 @@
 /** Metrics of HTTP requests. */
-import { Gauge, Registry } from 'prom-client'
+import { Gauge, Registry } from '@prometheus-io/client'
 import type { ErrorCode } from '../../base/errors.ts'
 import type { CloseReason, EndedRequest, HttpObserver, SlotKind } from './http-observer.ts'
 import {

@@ -1,5 +1,5 @@
 /** Metrics of PostgreSQL clients. */
-import { Gauge, Registry } from 'prom-client'
+import { Gauge, Registry } from '@prometheus-io/client'
 import { CLOSE_REASONS, type CloseReason, type ConnectionMetrics } from './connection-metrics.ts'
 import {
   type Counted,

@@ -35,27 +35,26 @@ describe('the load of this system', () => {
     expect(reading.cpuPercent).toBeGreaterThan(0)
   })
 
-  it.each(['darwin', 'win32'])(
-    'has the CPU of systeminformation on %s, without a shell',
-    (name) => {
-      const source = new URL('../../../src/mesh/load/host/system-load-probe.ts', import.meta.url)
-      const program = `
+  it.each(['darwin', 'win32'])('has the CPU on %s, without a shell', (name) => {
+    const source = new URL('../../../src/mesh/load/host/system-load-probe.ts', import.meta.url)
+    const program = `
       import os from 'node:os'
       import children from 'node:child_process'
+      import { syncBuiltinESMExports } from 'node:module'
       import { setTimeout as sleep } from 'node:timers/promises'
       import { createSystemLoadProbe } from '${source.href}'
       Object.defineProperty(process, 'platform', { value: '${name}' })
       for (const call of ['spawn', 'exec', 'execSync']) children[call] = () => process.exit(1)
       let ticks = 0
       os.cpus = () => [{ times: { user: ++ticks, nice: 0, sys: 0, irq: 0, idle: 15 * ticks } }]
+      syncBuiltinESMExports()
       const probe = createSystemLoadProbe({ hostMemory: () => ({}), cgroup: () => ({ cpu: [], memory: [] }) })
       await sleep(1)
       await sleep(600)
       console.log((await probe.read()).cpuPercent)`
-      const output = execFileSync(process.execPath, ['--input-type=module', '-e', program])
-      expect(Number(output)).toBe(6.25)
-    },
-  )
+    const output = execFileSync(process.execPath, ['--input-type=module', '-e', program])
+    expect(Number(output)).toBe(6.25)
+  })
 
   it.runIf(hasProc)('is read without child processes or open handles', () => {
     // Every spawn of the child goes through its own child_process; the probe must not touch it, or

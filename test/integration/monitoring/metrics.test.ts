@@ -175,7 +175,7 @@ it('keeps byte counts of closed connections, and drops series of members that le
 it('includes Node.js metrics, except event-loop percentiles', async () => {
   expect(await figure(entry, 'process_resident_memory_bytes')).toBeGreaterThan(1e6)
   expect(await figure(entry, 'nodejs_eventloop_lag_seconds')).toBeGreaterThanOrEqual(0)
-  expect(await textOf(entry)).not.toMatch(/nodejs_eventloop_lag_(?:mean|p99)/)
+  expect(await textOf(entry)).not.toMatch(/nodejs_eventloop_(?:lag_mean|lag_p99|utilization)/)
 })
 
 it('passes promtool check metrics', async ({ skip }) => {

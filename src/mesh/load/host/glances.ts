@@ -1,9 +1,8 @@
 /** Reads just the CPU counters of this host and its quotas, cheaply enough for several a second. */
-import { cpus } from 'node:os'
 import { readPseudoFile } from '../../../base/process/pseudo-file.ts'
 import type { Glance } from '../core/strain.ts'
 import { readUsedUs, type CpuQuota } from '../../../base/process/cgroup.ts'
-import { busyPercent, type CpuTicks } from './host-cpu.ts'
+import { busyPercent, type CpuTicks, ticksOfCpus } from './host-cpu.ts'
 
 export interface GlanceSources {
   readonly hostCpu: () => CpuTicks
@@ -52,13 +51,4 @@ export function glanceReader(sources: GlanceSources): () => Glance | null {
       waitMs: runs > last.runs ? (waitedNs - last.waitedNs) / (runs - last.runs) / 1e6 : null,
     }
   }
-}
-
-function ticksOfCpus(): CpuTicks {
-  let [total, idle] = [0, 0]
-  for (const { times } of cpus()) {
-    total += times.user + times.nice + times.sys + times.irq + times.idle
-    idle += times.idle
-  }
-  return { total, idle }
 }

@@ -1,6 +1,7 @@
 /**
- * Reads the CPU usage of this host. systeminformation does so except on Linux, where it would block
- * on a shell for each reading. There /proc gives the ticks of the CPUs that this process may use.
+ * Reads the CPU usage of this host. On Linux, /proc gives the ticks of the CPUs that this process
+ * may use, at a fifth of systeminformation's cost. On Windows, systeminformation would start
+ * PowerShell. It reads the CPU on all other systems.
  */
 import { join } from 'node:path'
 import { cpus } from 'node:os'
@@ -8,6 +9,9 @@ import { background } from '../../../base/background.ts'
 import { allowedCpus } from '../../../base/process/granted.ts'
 import { readPseudoFile } from '../../../base/process/pseudo-file.ts'
 import { systemInformation } from './system-information.ts'
+
+/** For this long after a reading, systeminformation repeats its result. */
+const REPEATS_MS = 200
 
 /** Counters since boot, in any unit. */
 export interface CpuTicks {
@@ -43,20 +47,40 @@ function parseStat(stat: string): Map<string, CpuTicks> {
 
 /**
  * Returns a function that gives the usage since its last call, 0 to 100, or null while that is
- * unknown. Returns null on a system where systeminformation cannot be used.
+ * unknown. Returns null on Linux, and on a system that hides its CPUs.
  */
 export function cpuPercentReader(
   platform: NodeJS.Platform = process.platform,
 ): (() => Promise<number | null>) | null {
   if (platform === 'linux' || platform === 'android' || !showsCpus()) return null
-  const { currentLoad } = systemInformation('cpu')
-  let hasBaseline = false
-  // The first call takes half a second, for which the start of a node does not wait.
-  background(currentLoad().then(() => (hasBaseline = true)))
-  return async () => (hasBaseline ? Math.max(0, (await currentLoad()).currentLoad) : null)
+  if (platform === 'win32') {
+    let before = ticksOfCpus()
+    return () => {
+      const after = ticksOfCpus()
+      const percent = busyPercent(before, after)
+      before = after
+      return Promise.resolve(percent)
+    }
+  }
+  const { currentLoad } = systemInformation('cpu-current-load')
+  // The first result is the average since boot, which says nothing about the present load.
+  let readyAtMs = Infinity
+  background(currentLoad().then(() => (readyAtMs = performance.now() + REPEATS_MS)))
+  return async () =>
+    performance.now() < readyAtMs ? null : Math.max(0, (await currentLoad()).currentLoad)
 }
 
-/** A sandbox may forbid this call, and systeminformation would throw where nothing can catch it. */
+/** Reads the counters on a system without /proc. */
+export function ticksOfCpus(): CpuTicks {
+  return sumOf(
+    cpus().map(({ times: { user, nice, sys, irq, idle } }) => ({
+      total: user + nice + sys + irq + idle,
+      idle,
+    })),
+  )
+}
+
+/** A sandbox may forbid this call, and every reading would then fail. */
 function showsCpus(): boolean {
   try {
     return cpus().length > 0

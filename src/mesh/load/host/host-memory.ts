@@ -2,7 +2,6 @@
  * Reads the memory of this host. systeminformation does so on Linux. On other systems it would
  * start shells for each reading.
  */
-import { existsSync } from 'node:fs'
 import { freemem, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { background } from '../../../base/background.ts'
@@ -14,6 +13,10 @@ import { systemInformation } from './system-information.ts'
 
 /** Minimum time between two runs of `vm_stat`. */
 const MAC_READING_MS = 10_000
+/** Maximum age of a reading on Linux. */
+const LINUX_READING_MS = 5_000
+/** Change of the free memory, as a share of all memory, that makes a reading on Linux stale. */
+const LINUX_CHANGE_SHARE = 0.005
 
 export interface HostMemory {
   readonly totalBytes: number
@@ -41,7 +44,7 @@ export function hostMemoryReader({
   const meminfo = platform === 'linux' ? readPseudoFile(join(procRoot, 'meminfo')) : null
   // Without this file, systeminformation would count the file cache as used memory.
   if (/^MemTotal:\s+[1-9].*^Mem(Free|Available):\s+\d/ms.test(meminfo ?? ''))
-    return linuxReader(procRoot)
+    return linuxReader(nowMs)
   let macUsedBytes: number | null = null
   let macReadAtMs = -Infinity
   let hasReported = false
@@ -73,32 +76,38 @@ export function hostMemoryReader({
 /**
  * systeminformation reads on the thread pool, which a busy program may fill. Only the first call
  * waits for it. Later calls return the previous reading, so that the CPU is still reported on time.
+ *
+ * A reading opens five files and costs over 1 ms of CPU. So a new one starts only when the last is
+ * old, or when the much cheaper `freemem()` shows a change.
  */
-function linuxReader(procRoot: string): () => HostMemory | Promise<HostMemory> {
-  const { mem } = systemInformation('memory')
-  const zfsFile = join(procRoot, 'spl/kstat/zfs/arcstats')
+function linuxReader(nowMs: () => number): () => HostMemory | Promise<HostMemory> {
+  const { mem } = systemInformation('linux/mem')
   let last: HostMemory | null = null
   let reading: Promise<HostMemory> | null = null
+  let started = { atMs: -Infinity, freeBytes: 0 }
+  let hasSeenCache = false
   const read = async (): Promise<HostMemory> => {
-    const { total, available, dirty } = await mem()
+    const { total, available, buffcache } = await mem()
     reading = null
-    const availableBytes = Math.min(total, available + reclaimableZfsBytes(zfsFile))
-    // `mem` never rejects. It leaves `dirty` null if it could not open the file.
-    if (dirty !== null || last === null) last = { totalBytes: total, availableBytes }
+    // `mem` never rejects. If it cannot open the file, it counts the file cache as used memory and
+    // reports no cache. Some sandboxes never report any.
+    if (last === null || buffcache > 0 || !hasSeenCache)
+      last = { totalBytes: total, availableBytes: available }
+    hasSeenCache ||= buffcache > 0
     return last
   }
   return () => {
-    reading ??= read()
+    const now = { atMs: nowMs(), freeBytes: freemem() }
+    if (
+      last !== null &&
+      now.atMs - started.atMs < LINUX_READING_MS &&
+      Math.abs(now.freeBytes - started.freeBytes) < LINUX_CHANGE_SHARE * last.totalBytes
+    )
+      return last
+    if (reading === null) {
+      started = now
+      reading = read()
+    }
     return last ?? reading
   }
-}
-
-/**
- * `MemAvailable` leaves out the cache of ZFS, which shrinks to its minimum when memory is needed.
- */
-function reclaimableZfsBytes(file: string): number {
-  const text = existsSync(file) ? (readPseudoFile(file) ?? '') : ''
-  const bytesOf = (name: string): number =>
-    Number(new RegExp(`^${name} +\\d+ +(\\d+)$`, 'm').exec(text)?.[1] ?? 0)
-  return Math.max(0, bytesOf('size') - bytesOf('c_min'))
 }

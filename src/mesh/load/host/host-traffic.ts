@@ -1,7 +1,7 @@
 /**
  * Traffic of this host's disks and network interfaces, and the free space of a folder's disk. On
- * Linux it reads /proc in 0.2 ms. systeminformation starts `lsblk`, `cat` and shells for the same
- * files, which takes 20 to 200 ms.
+ * Linux it reads /proc in 0.2 ms. systeminformation starts `lsblk` and shells to list the disks
+ * and interfaces.
  */
 import { existsSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
@@ -101,10 +101,12 @@ function parseInterfaces(text: string): HostTraffic['interfaces'] {
 }
 
 async function fromSystemInformation(): Promise<Omit<HostTraffic, 'folder'>> {
-  const { fsStats, networkStats } = await import('systeminformation')
+  const { fsStats } = await import('systeminformation/fs-stats')
+  const { networkStats } = await import('systeminformation/network-stats')
   const [disk, interfaces] = await Promise.all([fsStats(), networkStats('*')])
   return {
-    disk: disk === null ? null : { readBytes: disk.rx, writtenBytes: disk.wx },
+    // systeminformation reports zeros on a system whose disks it cannot read.
+    disk: disk.tx === 0 ? null : { readBytes: disk.rx, writtenBytes: disk.wx },
     interfaces: interfaces
       .filter(({ iface }) => iface !== 'lo' && iface !== 'lo0')
       .map(({ iface, rx_bytes, tx_bytes, rx_errors, tx_errors }) => ({

@@ -1,15 +1,12 @@
-/**
- * Loads single modules of systeminformation. Its index would load 20 others, and starts a process
- * on Windows.
- */
+/** Loads single modules of systeminformation, because its index would load about 70 others. */
 import { createRequire } from 'node:module'
 import type * as SystemInformation from 'systeminformation'
 
 interface Modules {
-  readonly cpu: Pick<typeof SystemInformation, 'currentLoad'>
-  readonly memory: Pick<typeof SystemInformation, 'mem'>
+  readonly 'cpu-current-load': Pick<typeof SystemInformation, 'currentLoad'>
+  readonly 'linux/mem': Pick<typeof SystemInformation, 'mem'>
 }
 
 export function systemInformation<Name extends keyof Modules>(name: Name): Modules[Name] {
-  return createRequire(import.meta.url)(`systeminformation/lib/${name}.js`) as Modules[Name]
+  return createRequire(import.meta.url)(`systeminformation/${name}`) as Modules[Name]
 }

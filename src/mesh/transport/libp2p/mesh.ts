@@ -1,4 +1,5 @@
 /** The libp2p mesh of one node: streams, requests, pings and gossip over its connections. */
+import type { Multiaddr } from '@multiformats/multiaddr'
 import { MeshError, toError } from '../../../base/errors.ts'
 import type { ByteStream, PeerStreams, StreamLimits } from '../../../base/streams/streams.ts'
 import { defaultClusterLabel } from '../cluster.ts'
@@ -61,6 +62,8 @@ export class Mesh implements PeerStreams {
   readonly #gossip: Gossip
   readonly #pings: PingClient
   #port = 0
+  /** The addresses of the newest listener. libp2p's own list leaves out public ones. */
+  #listening: Multiaddr[] = []
   #preferredHost: string | null = null
   #phase: 'created' | 'started' | 'stopped' = 'created'
 
@@ -129,8 +132,8 @@ export class Mesh implements PeerStreams {
       guarded(({ detail }) => this.traffic.watchConnection(detail)),
     )
     network.addEventListener('transport:listening', (event) => {
-      for (const address of event.detail.getAddrs())
-        this.#port = hostPort(address)?.port ?? this.#port
+      this.#listening = event.detail.getAddrs()
+      for (const address of this.#listening) this.#port = hostPort(address)?.port ?? this.#port
     })
     await this.#streams.handle(PING_PROTOCOL, PING_INBOUND_STREAMS_MAX, (stream) =>
       answerPings(stream, { clock: options.clock, idleMs: limits.pingIdleMs, counters }),
@@ -175,9 +178,12 @@ export class Mesh implements PeerStreams {
   async moveTo(host: string): Promise<void> {
     if (this.#phase !== 'started') throw notRunning()
     const address = tcpMultiaddr(host, this.#port)
+    const former = this.#listening
+    if (former.some((one) => one.equals(address))) return
     const { network } = this.#deps
-    if (network.getMultiaddrs().some((one) => hostPort(one)?.host === host)) return
-    await network.services.listener.moveTo(address)
+    await network.listen(address)
+    // This also closes the connections that the former listener accepted.
+    await network.unlisten(former)
   }
 
   #announced(): string[] {

@@ -21,7 +21,6 @@ import { closeWithMuxer } from './transport/close-with-muxer.ts'
 import { joinWrites } from './transport/joined-writes.ts'
 import { keepAlive } from './transport/keep-alive.ts'
 import { storeOnlySelf } from './transport/lean-peer-store.ts'
-import { type ListenerMover, listenerMover } from './transport/move-listener.ts'
 import { readLengthsQuietly } from './transport/noise-lengths.ts'
 import { PendingShare } from './transport/pending-share.ts'
 import { thinWindowUpdates } from './transport/thin-window-updates.ts'
@@ -32,7 +31,7 @@ import type { Log } from '../../../base/log.ts'
 import type { MeshCounters } from './counters.ts'
 import type { Encrypters } from './handshake/encrypters.ts'
 
-type Services = { identify: Identify; listener: ListenerMover; gossip?: GossipSub }
+type Services = { identify: Identify; gossip?: GossipSub }
 export type Network = Libp2p<Services>
 
 /** Maximum addresses of one peer that a dial tries. */
@@ -163,7 +162,6 @@ export async function createNetwork(
     ...(options.metrics === undefined ? {} : { metrics: options.metrics }),
     services: {
       identify: identify({ timeout: limits.openTimeoutMs, maxObservedAddresses: 1 }),
-      listener: listenerMover,
       ...(isClient ? {} : { gossip: createGossipService() }),
     },
   })

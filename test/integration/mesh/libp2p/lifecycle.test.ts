@@ -3,11 +3,32 @@ import { createConnection } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterEach, describe, expect, it } from 'vitest'
+import { hasAddress } from '../../../support/system.ts'
 import { createRig } from './rig.ts'
 
 const rig = createRig()
 
 afterEach(() => rig.stop())
+
+describe.runIf(await hasAddress('127.0.0.2'))('moveTo', () => {
+  it('replaces the listener, and keeps it if the new address is taken', async () => {
+    const [mesh, peer] = await Promise.all([rig.mesh(), rig.mesh()])
+    const at = (host: string): string => `/ip4/${host}/tcp/${mesh.port}/p2p/${mesh.peerId}`
+    const squatter = await rig.mesh({ host: '127.0.0.2', port: mesh.port })
+    await expect(mesh.moveTo('127.0.0.2')).rejects.toThrow(/EADDRINUSE/)
+    expect(mesh.multiaddrs()).toEqual([at('127.0.0.1')])
+    await squatter.stop()
+
+    await mesh.moveTo('127.0.0.2')
+    await mesh.moveTo('127.0.0.2')
+    expect(mesh.multiaddrs()).toEqual([at('127.0.0.2')])
+    await expect(peer.dial(at('127.0.0.1'))).rejects.toThrow(/nothing listens there/)
+    expect(await peer.dial(at('127.0.0.2'))).toBe(mesh.peerId)
+
+    await mesh.moveTo('127.0.0.1')
+    expect(mesh.multiaddrs()).toEqual([at('127.0.0.1')])
+  })
+})
 
 describe('stop', () => {
   it('leaves nothing that keeps a process alive', async () => {

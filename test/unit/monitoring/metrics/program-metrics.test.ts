@@ -30,6 +30,27 @@ describe('metrics of a program', () => {
     ])
   })
 
+  it('keeps series apart whose label values differ only in where a | stands', async () => {
+    const metrics = new ApplicationRegistry()
+    const settings = { help, labelNames: ['a', 'b'] }
+    const counter = metrics.counter({ name: 'shop_orders_total', ...settings })
+    const gauge = metrics.gauge({ name: 'shop_open', ...settings })
+    const histogram = metrics.histogram({ name: 'shop_seconds', ...settings })
+    for (const [value, labels] of [
+      [1, { a: 'x|y', b: 'z' }],
+      [2, { a: 'x', b: 'y|z' }],
+    ] as const) {
+      counter.increase(value, labels)
+      gauge.set(value, labels)
+      histogram.observe(value, labels)
+    }
+    const text = await metrics.registry.metrics()
+    for (const name of ['shop_orders_total', 'shop_open', 'shop_seconds_sum'])
+      expect(linesOf(text, name)).toEqual([`${name}{a="x|y",b="z"} 1`, `${name}{a="x",b="y|z"} 2`])
+    const json = JSON.stringify(await metrics.registry.getMetricsAsJSON())
+    expect(text + json).not.toContain('__')
+  })
+
   it.each<[string, Partial<MetricSettings>]>([
     ['a name with a hyphen', { name: 'shop-orders_total' }],
     ['a name of the node', { name: 'reedbase_orders_total' }],

@@ -1,13 +1,11 @@
 /**
- * A libp2p stream as a `ByteStream`. Four traits of libp2p 3 streams shape this file:
+ * A libp2p stream as a `ByteStream`. Three traits of libp2p 3 streams shape this file:
  *
- * 1. `pause()` called while `resume()` delivers is lost, because `resume()` grants window after the
- *    handler returns. So bytes delivered by `resume()` are queued, and `#flow` pauses afterwards.
- * 2. `pause()` before the first frame overwrites the state that must still carry SYN or ACK. So the
+ * 1. `pause()` before the first frame overwrites the state that must still carry SYN or ACK. So the
  *    transport is paused only when bytes have arrived that nobody wants yet.
- * 3. `onDrain()` works once per stream, and the `drain` event fires before the queue is sent. So
- *    the queue is checked one microtask after the event.
- * 4. A lost connection also causes `close` without an error. So a close is clean only when both
+ * 2. `onDrain()` resolves and the `drain` event fires before the queue is sent. So the queue is
+ *    checked one microtask after the event.
+ * 3. A lost connection also causes `close` without an error. So a close is clean only when both
  *    sides were seen to end.
  */
 import type { Stream } from '@libp2p/interface'
@@ -164,20 +162,16 @@ export class Libp2pByteStream implements ByteStream {
     if (this.#flowing) return
     this.#flowing = true
     try {
-      for (;;) {
-        while (this.#isReading()) {
-          const bytes = this.#queue.shift()
-          if (bytes === undefined) break
-          this.#bytesHandler?.(bytes)
-        }
-        if (!this.#isReading() || this.#stream.readStatus !== 'paused') break
-        this.#resumeStream()
-        if (this.#queue.length === 0) break
+      while (this.#isReading()) {
+        const bytes = this.#queue.shift()
+        if (bytes === undefined) break
+        this.#bytesHandler?.(bytes)
       }
     } finally {
       this.#flowing = false
     }
     if (this.#queue.length > 0 && this.#stream.readStatus === 'readable') this.#stream.pause()
+    else if (this.#isReading() && this.#stream.readStatus === 'paused') this.#resumeStream()
     this.#settle()
   }
 

@@ -1,7 +1,6 @@
 /**
- * Keeps other peers out of libp2p's peer store. The store would decode and encode a peer's whole
- * entry for each new stream, and keep the entry after the peer has gone. The mesh needs none of it:
- * each dial names its addresses, which come from the member table.
+ * Keeps other peers out of libp2p's peer store, which would keep a peer's entry after the peer has
+ * gone. The mesh needs no entries: each dial names its addresses, which come from the member table.
  */
 import type { Libp2p, Peer, PeerId } from '@libp2p/interface'
 
