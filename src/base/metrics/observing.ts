@@ -46,7 +46,7 @@ export class Tally {
 export function createHistogram(
   { name, help, labels, buckets = [] }: ObservedDefinition,
   registry: Registry,
-): Histogram {
+): Histogram<string> {
   return new Histogram({
     name,
     help,

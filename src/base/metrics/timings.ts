@@ -17,7 +17,7 @@ interface Series {
 }
 
 /** A histogram with exactly one label. */
-export class Timings extends Histogram {
+export class Timings extends Histogram<string> {
   readonly #definition: ObservedDefinition
   readonly #buckets: readonly number[]
   readonly #series = new Map<string, Series>()

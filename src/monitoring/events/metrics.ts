@@ -30,7 +30,7 @@ export class EventMetrics {
   readonly #events: Tally
   readonly #migrations: Tally
   readonly #parts: Tally
-  readonly #moves: Histogram
+  readonly #moves: Histogram<string>
 
   constructor(registry: Registry) {
     this.#events = new Tally(events, registry)

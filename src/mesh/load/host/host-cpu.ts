@@ -1,6 +1,6 @@
 /**
  * Reads the CPU usage of this host. On Linux, /proc gives the ticks of the CPUs that this process
- * may use, at a fifth of systeminformation's cost. On Windows, systeminformation would start
+ * may use, at a quarter of systeminformation's cost. On Windows, systeminformation would start
  * PowerShell. It reads the CPU on all other systems.
  */
 import { join } from 'node:path'
