@@ -5,6 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { createRandom, type Random, randomInteger, shuffle } from '../../src/base/core/random.ts'
 import type { MemberRecord } from '../../src/mesh/membership/core/types.ts'
 import { readFlags } from '../flags.ts'
+import { cloneFaults } from './clones.ts'
 import { Fleet } from './fleet.ts'
 import { LabNetwork } from './network.ts'
 import { checkMachine, createFolder, removeFolder, removeLeftovers } from './ownership.ts'
@@ -20,15 +21,15 @@ const FIRST_DIALS_MS = 6_000
 
 const usage = `npm run lab -- restarts [flags]
 
-${HOSTS} hosts restart in two overlapping groups, and the first group stalls while the second starts. Halfway, an empty machine replaces the seed. Needs root and: apt-get install -y iproute2 nftables
+${HOSTS} hosts restart in two overlapping groups, and the first group stalls while the second starts. Halfway, an empty machine replaces the seed. First, clones of a primary, a follower and an application's node are started during writes. Needs root and: apt-get install -y iproute2 nftables
 
   --rounds N     rounds (default 20)
   --short        2 rounds
   --seed N       of the schedule (default 1)
   --busy N       busy processes beside the hosts (default 0)
-  --old FOLDER   ${OLD_HOSTS} hosts run this built checkout
+  --old FOLDER   ${OLD_HOSTS} hosts run this built checkout, and restarts are timed beside it
   --logs FOLDER  keep what every process says
-  --check        end with code 1 if a round leaves the hosts apart for ${MEET_WITHIN_MS / 1000} s`
+  --check        end with code 1 if a clone does harm, or a round leaves the hosts apart for ${MEET_WITHIN_MS / 1000} s`
 
 export async function runLab(args: readonly string[]): Promise<number> {
   const { values } = readFlags(usage, {
@@ -45,6 +46,8 @@ export async function runLab(args: readonly string[]): Promise<number> {
   })
   checkMachine([])
   removeLeftovers()
+  const faults = await cloneFaults(values.old)
+  for (const fault of faults) console.log(`VIOLATION: ${fault}`)
   const folder = createFolder()
   const network = new LabNetwork(HOSTS)
   // Also after a signal.
@@ -62,8 +65,9 @@ export async function runLab(args: readonly string[]): Promise<number> {
     await fleet.startAll(() => undefined)
     const rounds = values.short ? 2 : Number(values.rounds)
     const late = await countLateRounds(fleet, rounds, createRandom(Number(values.seed)))
-    console.log(late === 0 ? 'No violation.' : `VIOLATION: ${late} of ${rounds} rounds were late`)
-    return values.check && late > 0 ? 1 : 0
+    if (late > 0) console.log(`VIOLATION: ${late} of ${rounds} rounds were late`)
+    else if (faults.length === 0) console.log('No violation.')
+    return values.check && late + faults.length > 0 ? 1 : 0
   } finally {
     for (const { stdin } of busy) stdin.end()
     await fleet.stop()

@@ -1,4 +1,5 @@
 /** Closes what a node has opened, in reverse order, also when its start fails half-way. */
+import { background } from './background.ts'
 import type { Log } from './log.ts'
 
 type Close = () => Promise<void> | void
@@ -10,13 +11,16 @@ export interface Stoppable {
 export class Closers {
   readonly #log: Log
   readonly #closers: Array<{ readonly what: string; readonly close: Close }> = []
+  #isClosed = false
 
   constructor(log: Log) {
     this.#log = log
   }
 
+  /** A part that opens after `close` has finished is closed at once. */
   add(what: string, close: Close): void {
     this.#closers.push({ what, close })
+    if (this.#isClosed) background(this.close())
   }
 
   /** Registers the part to be stopped on close, and returns it. */
@@ -34,6 +38,7 @@ export class Closers {
         this.#log.warn({ err: error, what: next.what }, `${next.what} did not close cleanly`)
       }
     }
+    this.#isClosed = true
   }
 }
 

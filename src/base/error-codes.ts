@@ -53,6 +53,10 @@ export const ERRORS = {
     'Another running process uses the data folder.',
     'Stop that process, or give this node its own folder with --data-dir.',
   ),
+  ERR_IDENTITY_IN_USE: misuse(
+    'A different process runs with the identity of this node, as after a machine was cloned.',
+    'Delete identity.key from the data folder of the clone, and give the clone its own --name.',
+  ),
   ERR_DATA_DIR_UNUSABLE: misuse(
     'The data folder cannot be created, read or written.',
     'Check its owner, its permissions and the free disk space.',

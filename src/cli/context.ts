@@ -62,6 +62,8 @@ export interface RunningNode {
   reload(): Promise<unknown>
   /** Settles when the node has stopped. */
   readonly done: Promise<void>
+  /** Returns the error for which the node has stopped itself. */
+  failure?(): Error | null
 }
 
 /** Loaders of the large modules that only some commands need. */

@@ -1,4 +1,5 @@
 /** The interface of a running node for programs. */
+import type { MeshError } from '../base/errors.ts'
 import type { QueryOptions, QueryResult, Transaction, TransactionOptions } from '../client/types.ts'
 import { INVITATION_MS } from '../mesh/membership/joining/core/invitations.ts'
 import type { NodeStatusView } from './status-view.ts'
@@ -112,6 +113,8 @@ export interface MeshNode {
   stop(reason: string): Promise<void>
   /** Resolves when the node has stopped. */
   readonly done: Promise<void>
+  /** Returns the error for which the node has stopped itself, such as ERR_IDENTITY_IN_USE. */
+  failure(): MeshError | null
 }
 
 /** A node with the interface for operations. */
@@ -167,5 +170,6 @@ export function createMeshNode(planes: NodePlanes): InspectedNode {
     reload: () => control.reloading.run(),
     stop: (reason) => control.shutdown.start(reason),
     done: control.shutdown.done,
+    failure: () => control.shutdown.failure,
   }
 }

@@ -9,6 +9,7 @@ import { loadOrCreateIdentity } from '../mesh/identity.ts'
 import { systemClock } from '../base/time/system-clock.ts'
 import { createRandom } from '../base/core/random.ts'
 import type { Log } from '../base/log.ts'
+import { background } from '../base/background.ts'
 import { Closers } from '../base/closers.ts'
 import { checkAtStart } from './backup/folder-check.ts'
 import type { NodeOptions, OwnOptions } from './config/options.ts'
@@ -17,6 +18,7 @@ import type { NodeContext } from './context.ts'
 import { openCoordination } from '../coordination/open-coordination.ts'
 import { type NodeOrigin, openControl } from './control/open-control.ts'
 import { openEngines } from '../databases/local/open-engines.ts'
+import { checkNotDisplaced } from '../mesh/membership/displacement.ts'
 import { openMembership } from '../mesh/membership/open-membership.ts'
 import { openMessages } from '../mesh/messages/open-messages.ts'
 import { fixedOptions, optionsAtStart } from './mesh-settings/at-start.ts'
@@ -199,6 +201,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     await membership.join()
     await hideFromGit(folder.path, log)
     isStarted = true
+    background(membership.displaced.then((error) => control.shutdown.fail(error)))
     messages.handleStarted()
     if (servesPostgres(options.postgres)) await users.service.catchUp()
     return createMeshNode({ ...planes, advisoryLocks, control, closers })
@@ -222,6 +225,7 @@ async function readFolder(
   await checkAtStart(folder.path, observation.log)
   await removeLeftovers(folder.path, observation.log)
   const identity = await loadOrCreateIdentity(folder)
+  await checkNotDisplaced(folder.path, identity.publicKey.toString())
   await warnIfModesIgnored(join(folder.path, IDENTITY_FILE), observation.log)
   warnOfRetiredOptions(own.given, observation.log)
   const { options, ...settings } = await optionsAtStart(own, folder.path)

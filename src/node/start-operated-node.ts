@@ -74,10 +74,14 @@ export async function startOperatedNode(
   })
   if (traces !== null) node.inspection.onClose('traces', () => traces.stop())
   try {
-    return await operate(node, { libp2pMetrics, meshEngine, protection, postgresTls, tracing })
+    const parts = { libp2pMetrics, meshEngine, protection, postgresTls, tracing }
+    const operated = await operate(node, parts)
+    const failure = node.failure()
+    if (failure !== null) throw failure
+    return operated
   } catch (error) {
     await node.stop('its operations did not start')
-    throw error
+    throw node.failure() ?? error
   }
 }
 

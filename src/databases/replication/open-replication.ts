@@ -22,6 +22,7 @@ import type { NamedPeer } from './handover/side.ts'
 import { lentPathOf } from './paths.ts'
 import type { Replica } from './replica.ts'
 import { ReplicatedEngine } from './replicated-engine.ts'
+import { SecondPrimaries } from './second-primaries.ts'
 import type { ServedLink } from './transfer/served-link.ts'
 import { COPIES_PROTOCOL, HANDOVER_PROTOCOL, type Peers } from './types.ts'
 
@@ -129,6 +130,7 @@ export async function openReplication(
   const replicas = (): Replica[] => databases.served().flatMap((served) => replicaOf(served) ?? [])
   const primaries = (): Replica[] =>
     replicas().filter(({ role, source }) => role === 'primary' && source !== null)
+  const secondPrimaries = new SecondPrimaries({ ...deps, replicas })
   const isAutomatic = ({ policy, lease }: Replica): boolean =>
     policy?.isAutomatic === true && lease?.unarmed === null
   const startAll = (): void => {
@@ -184,11 +186,22 @@ export async function openReplication(
   return {
     counters,
     start: () => {
+      const { check } = secondPrimaries
+      membership.listeners.add({ handleEvent: check, handleJoined: check })
+      databases.listeners.add({ handleOffers: check, handleReadiness: check })
+      check()
       databases.listeners.add({ handleOffers: startAll })
       load.listeners.add({ handleReading: warmUpFollowers })
       startAll()
     },
-    promote: async (...asked) => await (await handovers()).promote(...asked),
+    promote: async (database, node, isRepeat) => {
+      const replica =
+        node.peerId === membership.self.peerId ? replicaOf(databases.get(database)) : null
+      if (replica?.stepBack.isActive !== true)
+        return await (await handovers()).promote(database, node, isRepeat)
+      await secondPrimaries.promote(replica)
+      return true
+    },
     force: async (...asked) => await (await handovers()).force(...asked),
     lendWrites: async (isRolling) => {
       const lent = isRolling ? primaries() : primaries().filter(isAutomatic)
@@ -211,6 +224,7 @@ export async function openReplication(
     },
     isTakingBack: (database) => resuming.has(database),
     stop: () => {
+      secondPrimaries.stop()
       for (const link of links) link.close()
     },
   }

@@ -22,6 +22,11 @@ export function savedRolePathOf(folder: string): string {
   return join(folder, 'handover.json')
 }
 
+/** The file exists while the copy stays back, because a different node is the primary. */
+export function stepBackPathOf(folder: string): string {
+  return join(folder, 'second-primary.json')
+}
+
 /** The file exists once the copy has an archive that must not vanish. */
 export function archiveRecordPathOf(folder: string): string {
   return join(folder, 'archive.json')

@@ -32,6 +32,7 @@ import type { Follower } from './follower/follower.ts'
 import type { SavedRole } from './handover/saved-role.ts'
 import { historyPathOf, primaryFolderOf, savedRolePathOf } from './paths.ts'
 import type { Source } from './source/source.ts'
+import { StepBack } from './step-back.ts'
 import { NO_POLICY, type Policy } from './takeover/core/record.ts'
 import type { WriterLease } from './takeover/writer-lease.ts'
 import type {
@@ -102,6 +103,7 @@ export class Replica implements Publisher {
   readonly log: Log
   readonly traffic: Traffic = { sentBytes: 0, receivedBytes: 0 }
   readonly gate: WriteGate
+  readonly stepBack: StepBack
   /** The giving side of handovers; null before the first. A takeover calls off its preparation. */
   giving: { abandon(): Promise<void> } | null = null
   /** The follower's side of takeover; null unless the copy follows and coordination is open. */
@@ -136,6 +138,7 @@ export class Replica implements Publisher {
     this.#neighbours = deps.neighbours ?? openReplicas
     const role = (): SourceRole | FollowerRole => this.#copyRole as SourceRole | FollowerRole
     this.#positions = new CopyPositions(database, role, clock.wallMs())
+    this.stepBack = new StepBack({ ...deps, path: settings.path, onChange: () => this.#notify() })
     this.#backups = new CopyBackups({
       database,
       folder: deps.folder,
@@ -143,6 +146,7 @@ export class Replica implements Publisher {
       ownArchive: settings.archive,
       // Among several plain primaries, the followers choose the source.
       becomeSource: () =>
+        !this.stepBack.isActive &&
         this.#peers?.copies().every(({ takesWrites }) => !takesWrites) === true
           ? this.#found()
           : null,
@@ -200,6 +204,7 @@ export class Replica implements Publisher {
       ).checkHistory(deps.database, deps.folder, deps.log))
     if (hasHistory || (settings.takeover ?? settings.keep ?? own.archive) !== undefined)
       this.#copyRole = await this.#openSource(own)
+    if (own.role === 'primary') await this.stepBack.load()
     await this.#serve(own)
   }
 
@@ -255,6 +260,11 @@ export class Replica implements Publisher {
     return this.#copyRole
   }
 
+  /** Whether the copy is a writable DuckDB file that nobody has followed yet. */
+  get isPlainPrimary(): boolean {
+    return this.#copyRole.kind === 'plain' && this.#own?.role === 'primary'
+  }
+
   get source(): Source | null {
     return this.#copyRole.kind === 'source' ? this.#copyRole.source : null
   }
@@ -278,13 +288,18 @@ export class Replica implements Publisher {
   }
 
   get role(): DatabaseRole {
-    return (this.positions?.refusal ?? null) === null ? (this.#own?.role ?? 'replica') : 'replica'
+    return this.#isRefused ? 'replica' : (this.#own?.role ?? 'replica')
+  }
+
+  /** Whether a different copy has the writes, although this one has its own files. */
+  get #isRefused(): boolean {
+    return this.stepBack.isActive || (this.positions?.refusal ?? null) !== null
   }
 
   /** Why the copy serves nothing; null if it does. */
   get unready(): MeshError | null {
     const { follower } = this
-    if (follower === null) return this.lease?.wrongData ?? null
+    if (follower === null) return this.stepBack.refusal ?? this.lease?.wrongData ?? null
     if (follower.served !== null) return null
     const { doneBytes = 0, totalBytes = 0 } = follower.progress ?? {}
     const share = totalBytes === 0 ? '' : ` (${Math.floor((100 * doneBytes) / totalBytes)} %)`
@@ -500,8 +515,7 @@ export class Replica implements Publisher {
   /** The entry node places a refused write again, once it knows a primary. */
   #writeRefusal(): MeshError | null {
     const { database, gate } = this
-    if (this.#own === null || (this.positions?.refusal ?? null) !== null)
-      return replicaError(database)
+    if (this.#own === null || this.#isRefused) return replicaError(database)
     if (gate.closedFor !== 'writes' && !gate.isRetired) return null
     return notStarted('ERR_NOT_PRIMARY', `the writes of ${database} are moving to another node`)
   }
@@ -554,6 +568,8 @@ export class Replica implements Publisher {
     const own = this.#own
     if (own === null || this.closing.aborted)
       throw notStarted('ERR_NOT_SERVING', `${this.database} is being closed on this node`)
+    const { refusal } = this.stepBack
+    if (refusal !== null) throw refusal
     this.#founding ??= this.#openSource(own)
       .then((role) => {
         this.#copyRole = role

@@ -126,8 +126,8 @@ export class ReplicatedEngine implements QueryEngine {
   }
 
   execute(request: EngineRequest): Promise<EngineResult> {
-    const { engine, copyRole } = this.replica
-    return copyRole.kind === 'plain' && engine !== null
+    const { engine, copyRole, stepBack } = this.replica
+    return copyRole.kind === 'plain' && engine !== null && !stepBack.isActive
       ? engine.execute(request)
       : this.#execute(request)
   }

@@ -42,9 +42,13 @@ export async function savePrimaryMemories(
 
 function isMemory(value: unknown): value is PrimaryMemory {
   if (!isMapping(value)) return false
-  const { inUse, replicas, companions } = value
+  const { inUse, replicas, companions, clones = [] } = value
   return (
-    isPrimary(inUse) && Array.isArray(replicas) && replicas.every(isReplica) && areTexts(companions)
+    isPrimary(inUse) &&
+    Array.isArray(replicas) &&
+    replicas.every(isReplica) &&
+    areTexts(companions) &&
+    areTexts(clones)
   )
 }
 

@@ -38,6 +38,8 @@ import { writeHostPort } from '../../base/options/values.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { memberEventView } from './to-views.ts'
 import { softwareBuild, softwareVersion } from '../../base/version.ts'
+import type { MeshError } from '../../base/errors.ts'
+import { Displacement } from './displacement.ts'
 import { MembershipDriver, type MemberListener } from './driver.ts'
 import { MemberMemory } from './snapshot/member-memory.ts'
 import { loadMemberRecords, recordsToStore, saveMemberRecords } from './snapshot/member-records.ts'
@@ -93,13 +95,15 @@ export interface MembershipPlane extends AccessControl, Stoppable, Omit<Joining,
   readonly partitions: PartitionDriver
   readonly reachability: ReachabilityService
   readonly pathChecks: PathChecks
+  /** Resolves if this node must end, because a different process keeps its identity. */
+  readonly displaced: Promise<MeshError>
   /** The name shown to operators. It ends with part of the PeerId where members share a name. */
   nameOf(peerId: string): string
   /** The last known TCP addresses of a member, also if it was last seen in an earlier run. */
   addressesOf(peerId: string): readonly string[]
   /** Begins to answer peers and to learn from them. */
   start(): Promise<void>
-  /** Joins through the seeds, or runs alone when none answers. */
+  /** Joins through the seeds, or runs alone when none answers. @throws MeshError ERR_IDENTITY_IN_USE */
   join(): Promise<void>
   /** Whether a seed may lead to another node. */
   hasSeeds(): boolean
@@ -222,6 +226,8 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       sync: (peerId) => driver.sync(peerId),
     })
     closers.keep('seeds', seeds)
+    const stopJoining = (): void => seeds.stop()
+    const displacement = new Displacement({ ...table, stopJoining, dataDir, log })
     const check = followHost({
       mesh,
       datagrams,
@@ -265,6 +271,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
     return {
       reachability,
       pathChecks,
+      displaced: displacement.happened,
       self: { peerId, name: options.name },
       ...table,
       ...watches,
@@ -288,6 +295,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
           `${options.name} listens on ${writeHostPort(datagrams.local)} (TCP and UDP)`,
         )
         await seeds.join()
+        await displacement.check()
         // Members count as failed only after the attempt to reach them.
         driver.restore(saved)
         driver.becomeAlive()

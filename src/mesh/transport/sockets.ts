@@ -150,6 +150,7 @@ async function openPair(
   try {
     const mesh = await createMesh({
       privateKey: identity,
+      epoch: datagrams.local.epoch,
       traffic,
       host: datagrams.local.host,
       port: datagrams.local.port,

@@ -1,4 +1,5 @@
 /** Stops a node without losing a query: announces the leave, drains, then closes everything. */
+import type { MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { LogStream } from '../../monitoring/events/log-stream.ts'
@@ -35,6 +36,7 @@ export class Shutdown {
   #serveOn: ((boundMs: number) => Promise<void>) | null = null
   #running: Promise<void> | null = null
   #startsAgain = false
+  #failure: MeshError | null = null
 
   constructor(deps: ShutdownDeps) {
     this.#deps = deps
@@ -43,6 +45,11 @@ export class Shutdown {
   /** Resolves when the node has stopped. */
   get done(): Promise<void> {
     return this.#done.promise
+  }
+
+  /** The error for which the node has ended itself; null otherwise. */
+  get failure(): MeshError | null {
+    return this.#failure
   }
 
   /** Whether the node has closed its shared port, though it may still be a member. */
@@ -71,6 +78,20 @@ export class Shutdown {
     if (this.#running !== null) return this.#running
     this.#startsAgain = true
     return (this.#running = this.#run(reason, true))
+  }
+
+  /** Closes the node at once. It tells the mesh nothing, and hands no writes over. */
+  fail(error: MeshError): Promise<void> {
+    this.#startsAgain = false
+    return (this.#running ??= this.#closeFor(error))
+  }
+
+  async #closeFor(error: MeshError): Promise<void> {
+    const { logs, close, log } = this.#deps
+    this.#failure = error
+    log.error({ code: error.code }, `stopping: ${error.message}. ${error.nextStep}`)
+    await Promise.all([logs.end(error.message, monitorEndMs), close()])
+    this.#done.resolve()
   }
 
   async #run(reason: string, isRestart: boolean): Promise<void> {

@@ -1,20 +1,31 @@
 /** A mesh heals, and takes in no other mesh. `SEED=7` runs one schedule, and `SEEDS=1000` more. */
 import { expect, it } from 'vitest'
 import { runsOf } from '../../support/sweeps.ts'
+import { runClones } from './clones.ts'
 import { runSchedule } from './schedule.ts'
 import { addressOf, World, type Process } from './world.ts'
 
 const HOUR_MS = 3_600_000
 const { SEED, SEEDS = runsOf(300) } = process.env
 
-it('running nodes meet within 30 s if one knows the other, and two meshes stay apart', async () => {
-  const seeds = SEED ? [Number(SEED)] : Array.from({ length: Number(SEEDS) }, (_, seed) => seed)
-  const stories = []
-  for (const seed of seeds) stories.push(await runSchedule(seed))
-  const failed = stories.filter((story) => story !== null)
-  const shortest = failed.toSorted((one, other) => one.length - other.length)[0]
-  expect(failed.length, shortest).toBe(0)
-}, 600_000)
+it.each([
+  ['running nodes meet within 30 s if one knows the other, and two meshes stay apart', runSchedule],
+  [
+    'one process keeps each identity, and a clone never displaces a process that answers',
+    runClones,
+  ],
+])(
+  '%s',
+  async (_what, run) => {
+    const seeds = SEED ? [Number(SEED)] : Array.from({ length: Number(SEEDS) }, (_, seed) => seed)
+    const stories = []
+    for (const seed of seeds) stories.push(await run(seed))
+    const failed = stories.filter((story) => story !== null)
+    const shortest = failed.toSorted((one, other) => one.length - other.length)[0]
+    expect(failed.length, shortest).toBe(0)
+  },
+  600_000,
+)
 
 async function startMesh(size: number) {
   const world = new World(1)

@@ -1,6 +1,6 @@
 /**
  * Hosts that find each other only by addresses. Each process has the product's membership, seeds,
- * redials, memory and snapshot writer. Its sockets and its disk are made up.
+ * redials, identity guard, memory and snapshot writer. Its sockets and its disk are made up.
  */
 import {
   createRandom,
@@ -32,6 +32,8 @@ import {
   SnapshotWriter,
   type MemberSnapshot,
 } from '../../../src/mesh/membership/snapshot/member-snapshot.ts'
+import { runOf } from '../../../src/mesh/transport/identity/claim.ts'
+import { IdentityGuard, type Arrival } from '../../../src/mesh/transport/identity/identity-guard.ts'
 import { Redial } from '../../../src/mesh/transport/libp2p/connections/redial.ts'
 import { VirtualClock } from '../../support/clock.ts'
 import { createTestRecord } from '../../support/member-records.ts'
@@ -40,6 +42,8 @@ const TIMEOUT_MS = 5_000
 const LEAVE_MS = 300
 const OPTIONS = parseMembershipOptions()
 const envelope = new Uint8Array(200)
+/** Nobody forges a claim here. */
+const key = { sign: () => new Uint8Array(64), publicKey: { verify: () => true } } as never
 
 /** A data folder. */
 export interface Folder {
@@ -60,6 +64,8 @@ export class World {
   readonly dark = new Set<string>()
   readonly faults: string[] = []
   #folders = 0
+  /** Gives each start its own epoch. */
+  lastStartMs = 0
 
   constructor(seed: number) {
     this.random = createRandom(seed)
@@ -94,6 +100,8 @@ export class Process {
   readonly links = new Set<Process>()
   isRunning = true
   hasJoined = false
+  /** Whether it has ended because a different process keeps its identity. */
+  isDisplaced = false
   stalledUntilMs = 0
   /** The dials of its seeds and of the members that it remembers. */
   readonly visits: string[] = []
@@ -102,6 +110,8 @@ export class Process {
   readonly #timer: MachineTimer
   readonly #seeds: Seeds
   readonly #redial: Redial
+  readonly #guard: IdentityGuard
+  readonly #arrivals = new Map<Process, Arrival>()
   readonly #snapshots: SnapshotWriter
 
   constructor(
@@ -113,7 +123,7 @@ export class Process {
     const { peerId } = folder
     const { random } = world
     const clock = (this.#clock = this.#ownClock())
-    const startMs = Math.round(clock.nowMs()) + 1
+    const startMs = (world.lastStartMs = Math.max(world.lastStartMs, Math.round(clock.nowMs())) + 1)
     const machine = (this.machine = new Membership({
       record: createTestRecord(peerId, {
         ...{ name: peerId, incarnation: startMs, datagramEpoch: startMs },
@@ -145,6 +155,24 @@ export class Process {
       isConnected: (other) => this.#linkTo(other) !== undefined,
       dial: ({ multiaddrs }) => this.#dial(multiaddrs[0]!),
     })
+    this.#guard = new IdentityGuard({
+      ...{ ...common, key, peerId, run: runOf(startMs, Buffer.alloc(10)), address: () => address },
+      isConnected: (other) => this.#linkTo(other) !== undefined,
+      ask: async (other, run) => {
+        const peer = await this.#connect(other)
+        if (!peer || !(await this.#roundTrip(peer))) throw new Error('no answer')
+        return await peer.#guard.answer(run)
+      },
+    })
+    this.#guard.memberOf = (other) => {
+      const { state, signed } = machine.member(other) ?? {}
+      return state && signed ? { name: other, state, epoch: signed.record.datagramEpoch } : null
+    }
+    this.#guard.onDisplaced = () => {
+      if (!this.isRunning || machine.selfState === 'left') return
+      this.isDisplaced = true
+      this.#end(true)
+    }
     this.#seeds = new Seeds({
       ...{ ...common, seeds, target: null, retryMsMax: 30_000, selfPeerId: peerId },
       ...knownMembers({
@@ -275,6 +303,9 @@ export class Process {
       [peer, this],
     ] as const) {
       one.links.delete(other)
+      const arrival = one.#arrivals.get(other)
+      if (arrival) one.#guard.handleClosed(arrival)
+      one.#arrivals.delete(other)
       one.#redial.handleClosed(other.folder.peerId)
     }
   }
@@ -291,6 +322,7 @@ export class Process {
     const isOther = wanted !== undefined && wanted !== peer?.folder.peerId
     if (!isAnswered || peer?.isRunning !== true || peer === this || isOther) throw unreachable
     if (this.links.has(peer)) return peer
+    if (!(await this.#shakeHands(peer)) || !this.#arrivals.has(peer)) throw unreachable
     for (const [one, other] of [
       [this, peer],
       [peer, this],
@@ -303,10 +335,51 @@ export class Process {
     return peer
   }
 
+  /** Returns whether the guards at both ends accept the connection. */
+  async #shakeHands(peer: Process): Promise<boolean> {
+    let isAborted = false
+    const ends = (
+      [
+        [this, peer],
+        [peer, this],
+      ] as const
+    ).map(([one, other]) => {
+      const { peerId } = other.folder
+      const abort = () => ((isAborted = true), one.#unlink(other))
+      const arrival = { peerId, run: other.#guard.run, isInbound: one === peer, abort }
+      return { one, other, arrival }
+    })
+    const checks = Promise.all(ends.map(({ one, arrival }) => one.#guard.check(arrival)))
+    let claims: Array<Uint8Array | null> = []
+    await waitAtMost(
+      this.world.clock,
+      TIMEOUT_MS,
+      checks.then((all) => (claims = all)),
+    )
+    const isAnswered = claims.length > 0 && (await this.#roundTrip(peer))
+    for (const [at, claim] of claims.entries())
+      if (claim && isAnswered) await ends[at]!.other.#guard.handleRefusal(claim)
+    const isAccepted =
+      isAnswered && !isAborted && peer.isRunning && claims.every((claim) => claim === null)
+    const isSecond = this.#arrivals.has(peer)
+    for (const { one, other, arrival } of ends) {
+      if (!isAccepted || isSecond) void checks.then(() => one.#guard.handleClosed(arrival))
+      else {
+        one.#arrivals.set(other, arrival)
+        one.#guard.handleAccepted(arrival)
+      }
+    }
+    return isAccepted
+  }
+
+  async #connect(peerId: string): Promise<Process | null> {
+    const [address] = this.#redial.addresses(peerId)?.multiaddrs ?? []
+    return this.#linkTo(peerId) ?? (address ? await this.#dial(address).catch(() => null) : null)
+  }
+
   async #sync(peerId: string): Promise<boolean> {
     const { machine, folder } = this
-    const [address] = this.#redial.addresses(peerId)?.multiaddrs ?? []
-    const peer = this.#linkTo(peerId) ?? (address && (await this.#dial(address).catch(() => null)))
+    const peer = await this.#connect(peerId)
     if (!peer) return false
     let next: SyncRequest | null = machine.syncRequest(
       this.#nowMs,

@@ -248,7 +248,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     await restorePriority()
     await copy?.flush()
     await restarter.finish()
-    if (signal === null) throw new Exit(0)
+    if (signal === null) throw node.failure?.() ?? new Exit(0)
   } finally {
     await restorePriority()
     await copy?.flush()

@@ -77,6 +77,8 @@ export interface PrimaryMemory {
   readonly companions: readonly string[]
   /** The system that the one in use has replaced without an operator's command. */
   readonly formerSystem?: string
+  /** Members whose DuckDB file was a primary while the primary in use was running. */
+  readonly clones?: readonly string[]
 }
 
 export const START_HOLD_MS = 5_000
@@ -112,6 +114,7 @@ export class PrimaryChoice {
   readonly #evidence = new ListedEvidence()
   /** The listed servers that were refused as primaries while the one in use worked. */
   readonly #rivals = new Set<string>()
+  readonly #clones: Set<string>
   #formerSystem: string | undefined
 
   constructor(selfPeerId: string, memory: PrimaryMemory | null = null) {
@@ -119,6 +122,7 @@ export class PrimaryChoice {
     this.#inUse = memory?.inUse ?? null
     this.#replicas = new Map(memory?.replicas.map((replica) => [replica.peerId, replica]))
     this.#companions = new Set(memory?.companions)
+    this.#clones = new Set(memory?.clones)
     this.#formerSystem = memory?.formerSystem
   }
 
@@ -152,6 +156,7 @@ export class PrimaryChoice {
           replicas: [...this.#replicas.values()],
           companions: [...this.#companions],
           ...(this.#formerSystem !== undefined && { formerSystem: this.#formerSystem }),
+          ...(this.#clones.size > 0 && { clones: [...this.#clones] }),
         }
   }
 
@@ -401,6 +406,7 @@ export class PrimaryChoice {
       if (peerId === this.#selfPeerId && this.#heldUntilMs === null) this.#take(nowMs, copy, server)
       return
     }
+    this.#noteClone(copy, inUse)
     const isInUse = this.#isInUse(copy)
     if (server.system !== inUse.system) {
       // `chooseAmongListed` decides once it has heard of all listed servers.
@@ -416,6 +422,17 @@ export class PrimaryChoice {
       else if (!isInUse && this.#replicas.has(peerId) && this.#hasStoodDown(inUse))
         this.#take(nowMs, copy, server)
     }
+  }
+
+  /**
+   * Two nodes never share a DuckDB primary. So a file that was served beside the primary in use is
+   * a different file, even if its node has the same name and outlives that primary.
+   */
+  #noteClone({ peerId, isTimelineGranted: isDuckDb }: Copy, inUse: PrimaryInUse): void {
+    const holder = this.#copies.get(inUse.peerId)
+    if (isDuckDb !== true || peerId === inUse.peerId || holder?.isUp !== true || !isPrimary(holder))
+      return
+    if (this.#clones.size < REPLICAS_MAX) this.#clones.add(peerId)
   }
 
   #isOwn(peerId: string): boolean {
@@ -441,7 +458,9 @@ export class PrimaryChoice {
   /** Whether the copy's server is the primary in use, possibly behind another node. */
   #isInUse({ peerId, name, server }: Copy): boolean {
     const inUse = this.#inUse as PrimaryInUse
-    if (peerId === inUse.peerId || this.#companions.has(peerId)) return true
+    if (peerId === inUse.peerId) return true
+    if (this.#clones.has(peerId)) return false
+    if (this.#companions.has(peerId)) return true
     const holder = this.#copies.get(inUse.peerId)
     // A node that lost its data folder comes back under its name.
     if (name === inUse.name && holder?.isPresent !== true) return true
@@ -498,7 +517,10 @@ export class PrimaryChoice {
 
   #replace(inUse: PrimaryInUse): void {
     if (inUse.system !== this.#inUse?.system) this.#replicas.clear()
-    if (inUse.peerId !== this.#inUse?.peerId) this.#companions.clear()
+    if (inUse.peerId !== this.#inUse?.peerId) {
+      this.#companions.clear()
+      this.#clones.clear()
+    }
     this.#inUse = inUse
   }
 }

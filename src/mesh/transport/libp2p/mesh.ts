@@ -1,4 +1,5 @@
 /** The libp2p mesh of one node: streams, requests, pings and gossip over its connections. */
+import { randomBytes } from 'node:crypto'
 import { MeshError, toError } from '../../../base/errors.ts'
 import type { ByteStream, PeerStreams, StreamLimits } from '../../../base/streams/streams.ts'
 import { defaultClusterLabel } from '../cluster.ts'
@@ -9,8 +10,10 @@ import {
 } from '../direct/direct-streams.ts'
 import { TICKET_BYTES } from '../direct/handshake.ts'
 import { listenError } from '../../../base/streams/listen-error.ts'
-import type { HostPort } from '../../../base/options/values.ts'
+import { type HostPort, writeHostPort } from '../../../base/options/values.ts'
 import { announcedHosts, hostAddresses, isWildcard } from '../host-addresses.ts'
+import { CLAIM_BYTES_MAX, CLAIM_PROTOCOL, RUN_LENGTH, runOf } from '../identity/claim.ts'
+import { CLAIM_WAIT_MS, IdentityGuard } from '../identity/identity-guard.ts'
 import { TrafficMeter } from '../traffic-meter.ts'
 import { hostPort, parseAddress, tcpMultiaddr } from './connections/address.ts'
 import type { ConnectionEvent } from './connections/connection-table.ts'
@@ -36,7 +39,9 @@ export async function createMesh(options: MeshOptions): Promise<Mesh> {
   const limits: MeshLimits = { ...MESH_LIMITS, ...options.limits }
   const counters = createCounters()
   const admission = new PeerAdmission({ clock: options.clock, log: options.log, counters })
+  const identityGuard = guardIdentity(options, () => mesh)
   const encrypters = new Encrypters({
+    guard: identityGuard,
     keys: options.clusterKeys,
     label: options.cluster ?? defaultClusterLabel,
     onKnock: (knock) => admission.handleKnock(knock),
@@ -46,13 +51,46 @@ export async function createMesh(options: MeshOptions): Promise<Mesh> {
     admission,
     acceptDirect: (socket) => mesh.direct.accept(socket),
   })
-  const mesh = new Mesh({ options, limits, counters, admission, encrypters, network })
+  const mesh: Mesh = new Mesh({
+    options,
+    limits,
+    counters,
+    admission,
+    identityGuard,
+    encrypters,
+    network,
+  })
   await mesh.register()
   return mesh
 }
 
+function guardIdentity(
+  { epoch, privateKey: key, clock, log }: MeshOptions,
+  mesh: () => Mesh,
+): IdentityGuard | null {
+  if (epoch === undefined) return null
+  const limits = { timeoutMs: CLAIM_WAIT_MS, responseBytesMax: CLAIM_BYTES_MAX }
+  return new IdentityGuard({
+    key,
+    peerId: key.publicKey.toString(),
+    run: runOf(epoch, randomBytes(10)),
+    address: () => {
+      const [first] = mesh()
+        .multiaddrs()
+        .flatMap((text) => hostPort(parseAddress(text)) ?? [])
+      return first === undefined ? 'an unknown address' : writeHostPort(first)
+    },
+    isConnected: (peerId) => mesh().connectedPeers().includes(peerId),
+    ask: (peerId, run) => mesh().request(peerId, CLAIM_PROTOCOL, Buffer.from(run), limits),
+    clock,
+    log,
+  })
+}
+
 export class Mesh implements PeerStreams {
   readonly peerId: string
+  /** Null in a client. */
+  readonly identityGuard: IdentityGuard | null
   readonly direct: DirectStreams
   readonly traffic: TrafficMeter
   readonly #deps: MeshDeps
@@ -68,6 +106,7 @@ export class Mesh implements PeerStreams {
     const { options, limits, counters, admission, network } = deps
     this.#deps = deps
     this.peerId = network.peerId.toString()
+    this.identityGuard = deps.identityGuard
     this.traffic = options.traffic ?? new TrafficMeter(options.clock)
     const isRunning = (): boolean => this.#phase === 'started'
     this.#streams = new Streams({
@@ -144,6 +183,11 @@ export class Mesh implements PeerStreams {
       this.#connections.handleGoodbye(from)
       return noBytes
     })
+    const guard = this.identityGuard
+    if (guard !== null)
+      await this.onRequest(CLAIM_PROTOCOL, RUN_LENGTH, (_from, run) =>
+        guard.answer(Buffer.from(run).toString('latin1')),
+      )
   }
 
   /** The TCP port of the listener; 0 before `start()` and for a client. */

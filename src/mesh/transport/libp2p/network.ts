@@ -9,6 +9,7 @@ import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { MeshError } from '../../../base/errors.ts'
 import { upgradeUnlessDirect } from '../direct/divert.ts'
+import type { IdentityGuard } from '../identity/identity-guard.ts'
 import type { TrafficMeter } from '../traffic-meter.ts'
 import { tcpMultiaddr } from './connections/address.ts'
 import { createGossipService } from './gossip.ts'
@@ -49,6 +50,8 @@ const nodeKeepAliveMs = 600_000
 export interface MeshOptions {
   /** Ed25519 key: the node's identity. */
   readonly privateKey: PrivateKey
+  /** The epoch of this start's datagrams. With it, the node keeps clones of its peers out. */
+  readonly epoch?: number
   /** An IP address of this host, or a name that resolves to one. */
   readonly host: string
   /** 0 picks a free port. */
@@ -78,6 +81,7 @@ export interface MeshDeps {
   readonly limits: MeshLimits
   readonly counters: MeshCounters
   readonly admission: PeerAdmission
+  readonly identityGuard: IdentityGuard | null
   readonly encrypters: Encrypters
   readonly network: Network
 }

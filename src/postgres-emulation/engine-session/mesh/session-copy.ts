@@ -21,10 +21,11 @@ export class SessionCopy {
     const hasFailed = failedAttempts.some(({ peerId }) => peerId === last.peerId)
     // Moves that only follow the load are not reported.
     if (!hasFailed && this.#isReachable(last.peerId)) return
+    const what = this.#isReachable(last.peerId) ? 'did not answer its query' : 'failed'
     this.#inspection.publish({
       type: 'session-moved',
       atWallMs: this.#inspection.clock.wallMs(),
-      reason: `A PostgreSQL client's session on ${this.#database} continues on ${executedBy.name}, because ${last.name} failed.`,
+      reason: `A PostgreSQL client's session on ${this.#database} continues on ${executedBy.name}, because ${last.name} ${what}.`,
       peerId: last.peerId,
       movedTo: executedBy.peerId,
       database: this.#database,

@@ -1,6 +1,7 @@
 /**
- * Notices two processes with one identity, as after cloning a machine. Each outranks the other's
- * record in turn, so the member's run changes back and forth. A restart never brings a run back.
+ * Notices several processes with one identity that identity-guard.ts cannot keep apart, because
+ * they run a release before 0.9. Each process outranks the records of the others in turn, so earlier
+ * runs of the member keep coming back. After a restart, the earlier run never comes back.
  */
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import type { MemberRecord } from '../types.ts'
@@ -10,10 +11,11 @@ const RETURNS_MIN = 2
 /** Twins outrank each other at least every two minutes (own-record.ts). */
 const FORGET_MS = 300_000
 const MEMBERS_MAX = 1_024
+const RUNS_MAX = 16
 
 interface Runs {
-  /** The latest records of the last two runs, the present one first. */
-  readonly records: readonly [MemberRecord, MemberRecord]
+  /** The latest record of each recent run, the present run first. */
+  readonly records: readonly MemberRecord[]
   readonly returns: number
   readonly atMs: number
 }
@@ -29,13 +31,18 @@ export class Twins {
     // This node holds its own record throughout, so each return of its twin stands for two.
     const step = earlier === known?.records[0] ? RETURNS_MIN : 1
     const returns = known === undefined || earlier === undefined ? 0 : known.returns + step
-    this.#runs.set(next.peerId, { records: [next, held], returns, atMs: nowMs })
+    const others = (known?.records ?? []).filter(
+      ({ datagramEpoch }) =>
+        datagramEpoch !== next.datagramEpoch && datagramEpoch !== held.datagramEpoch,
+    )
+    const records = [next, held, ...others].slice(0, RUNS_MAX)
+    this.#runs.set(next.peerId, { records, returns, atMs: nowMs })
   }
 
-  /** Returns the records of both processes while a member has a twin; otherwise null. */
+  /** Returns the records of the two latest processes while a member has a twin; otherwise null. */
   of(nowMs: number, peerId: string): readonly MemberRecord[] | null {
     const runs = this.#runs.get(peerId)
     const isCurrent = runs !== undefined && nowMs - runs.atMs < FORGET_MS
-    return isCurrent && runs.returns >= RETURNS_MIN ? runs.records : null
+    return isCurrent && runs.returns >= RETURNS_MIN ? runs.records.slice(0, 2) : null
   }
 }

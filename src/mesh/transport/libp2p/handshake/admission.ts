@@ -1,6 +1,7 @@
 /** Refuses denied peers, and counts and reports inbound connections that fail their handshake. */
 import type { Clock } from '../../../../base/time/clock.ts'
 import type { Log } from '../../../../base/log.ts'
+import { isIdentityRefusal } from '../../identity/guarded-noise.ts'
 import type { MeshCounters } from '../counters.ts'
 import { isSelfDial } from '../connections/dial-error.ts'
 import { isSettledInvitation } from './invitations.ts'
@@ -56,6 +57,7 @@ export class PeerAdmission {
   /** Counts a failed handshake. Warns at once, then at most once a minute, with the sums since. */
   handleFailedHandshake(error: unknown, caller: Caller): void {
     if (isSettledInvitation(error) || caller.sent === 'packet-check' || isSelfDial(error)) return
+    if (isIdentityRefusal(error)) return
     const { clock, log, counters } = this.#deps
     const refusal = reasonOf(error)
     counters.handshakesFailed++

@@ -7,7 +7,7 @@
  * Anyone who records a handshake can guess its prologue offline, so a key must be 32 random bytes
  * and never a password.
  */
-import { noise, type NoiseComponents } from '@chainsafe/libp2p-noise'
+import type { NoiseComponents } from '@chainsafe/libp2p-noise'
 import type { ConnectionEncrypter } from '@libp2p/interface'
 import { MeshError } from '../../../../base/errors.ts'
 import {
@@ -16,6 +16,8 @@ import {
   defaultClusterLabel,
   keyFingerprint,
 } from '../../cluster.ts'
+import { guardedNoise } from '../../identity/guarded-noise.ts'
+import type { IdentityGuard } from '../../identity/identity-guard.ts'
 import {
   createInviting,
   createRefusing,
@@ -29,6 +31,8 @@ export interface EncryptersDeps {
   readonly keys: readonly Uint8Array[]
   readonly label: string
   readonly onKnock: (knock: Knock) => void
+  /** Absent in a client. */
+  readonly guard?: IdentityGuard | null
 }
 
 /** Invitations whose secrets let a node ask for the keys. */
@@ -46,15 +50,17 @@ export function encrypterProtocol(key: Uint8Array, label: string = defaultCluste
 export class Encrypters {
   readonly #label: string
   readonly #stranger: ConnectionEncrypter
+  readonly #guard: IdentityGuard | null
   #keys: readonly Uint8Array[]
   #invitations: OpenInvitations | null = null
   #components: NoiseComponents | null = null
 
   /** @throws MeshError ERR_KEYRING_DAMAGED for a key that is not 32 bytes or occurs twice */
-  constructor({ keys, label, onKnock }: EncryptersDeps) {
+  constructor({ keys, label, onKnock, guard = null }: EncryptersDeps) {
     checkKeys(keys)
     this.#keys = keys
     this.#label = label
+    this.#guard = guard
     const fingerprints = (): string[] => this.#keys.map((key) => keyFingerprint(key).slice(0, 8))
     this.#stranger = createStrangerEncrypter(
       () => ({ label, fingerprints: fingerprints() }),
@@ -129,9 +135,10 @@ export class Encrypters {
   /** An empty ring with the default label means stock Noise, which lets any libp2p node in. */
   #noises(): EncrypterFactory[] {
     const keys = this.#keys.length === 0 ? [new Uint8Array(0)] : this.#keys
-    if (this.#keys.length === 0 && this.#label === defaultClusterLabel) return [noise()]
+    if (this.#keys.length === 0 && this.#label === defaultClusterLabel)
+      return [guardedNoise(this.#guard, {})]
     return keys.map((key) => {
-      const create = noise({
+      const create = guardedNoise(this.#guard, {
         prologueBytes: clusterDigest('reedbase noise prologue v2', this.#label, key),
       })
       const protocol = encrypterProtocol(key, this.#label)

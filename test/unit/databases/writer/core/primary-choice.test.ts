@@ -440,3 +440,30 @@ describe('a listed primary that was upgraded, rebuilt or moved', () => {
     expect(see(after, upgraded, 'stopped')).toEqual([])
   })
 })
+
+it('a DuckDB clone with the name of the primary does not replace it, also after a restart', () => {
+  const inUse = {
+    system: 'prod',
+    timeline: 1,
+    peerId: 'original',
+    name: 'db',
+    sinceMs: 1,
+    foundedMs: 1,
+    term: 0,
+  }
+  const copy = (peerId: string, start: number): RoleReport => ({
+    ...{ peerId, name: 'db', server: server('primary', 1, start), inUse, isTimelineGranted: true },
+  })
+  const choice = new PrimaryChoice('clone', { inUse, replicas: [], companions: [] })
+  choice.handleCopy(10, copy('clone', 2))
+  choice.handleCopy(10, copy('original', 1))
+  choice.handleJoined(10)
+  expect(choice.refusalOf('clone')).toBe('twin')
+
+  const restarted = new PrimaryChoice('clone', choice.memory)
+  restarted.handleCopy(20, copy('clone', 3))
+  restarted.handleJoined(20)
+  expect(restarted.refusalOf('clone')).toBe('twin')
+  restarted.choose(30, 'clone')
+  expect(restarted.takesWrites('clone')).toBe(true)
+})

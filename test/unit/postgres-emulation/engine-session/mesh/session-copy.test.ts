@@ -36,6 +36,6 @@ it('reports a move only when the node before is gone', () => {
   copy.handleRoute(route('one', ['two']))
   expect(events.map(({ reason }) => reason)).toEqual([
     "A PostgreSQL client's session on sales continues on two, because three failed.",
-    "A PostgreSQL client's session on sales continues on one, because two failed.",
+    "A PostgreSQL client's session on sales continues on one, because two did not answer its query.",
   ])
 })

@@ -18,6 +18,10 @@ it('names both runs of a member whose run changes back and forth, until that sto
   expect(twins.of(300_000, 'b')).toBeNull()
 })
 
+it('notices three runs that take turns', () => {
+  expect(twinsAfter(1, 2, 3, 1, 2).of(1_000, 'b')).toHaveLength(2)
+})
+
 it.each([
   ['restarts', [1, 2, 3, 4, 5]],
   ['one late record of an earlier run', [1, 2, 1]],
