@@ -1,4 +1,4 @@
-/** Feeds the record of CPU waits from the kernel's counters for the node's thread. */
+/** Tracks how long the node's main thread waits for a CPU, using Linux scheduler statistics. */
 import { readCgroup } from '../../../base/process/cgroup.ts'
 import { type Deployment, deploymentOf } from '../../../base/process/deployment.ts'
 import { type PriorityState, priorityState } from '../../../base/process/priority.ts'
@@ -6,10 +6,15 @@ import { readPseudoFile } from '../../../base/process/pseudo-file.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import { CPU_WAIT_WINDOW_MS, CpuWaits } from '../core/cpu-waits.ts'
 
-/** The node's recent lack of CPU, and what `rdb doctor` needs to choose its advice. */
+/**
+ * How long the node recently waited for a CPU, plus the facts that `rdb doctor` bases advice on.
+ */
 export interface CpuWaitView {
   readonly windowMs: number
-  /** Both times cover only the periods in which the node waited longer than it ran. */
+  /**
+   * Time spent waiting for a CPU. Like `ranMs`, it only counts the 10 s periods in which the node
+   * waited longer than it ran.
+   */
   readonly waitedMs: number
   readonly ranMs: number
   readonly deployment: Deployment
@@ -18,7 +23,7 @@ export interface CpuWaitView {
 }
 
 export interface CpuWaitWatch {
-  /** Call it about once a second. It reads the counters only when a period has ended. */
+  /** Call this about once a second. It reads the kernel's counters only once every 10 s. */
   tick(): void
   view(): CpuWaitView
 }

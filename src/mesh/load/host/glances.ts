@@ -1,4 +1,7 @@
-/** Reads just the CPU counters of this host and its quotas, cheaply enough for several a second. */
+/**
+ * Takes quick CPU samples, called glances, between the full load readings. A glance reads only the
+ * CPU counters of the host and its cgroup quotas, so several per second are cheap.
+ */
 import { cpus } from 'node:os'
 import { readPseudoFile } from '../../../base/process/pseudo-file.ts'
 import type { Glance } from '../core/strain.ts'
@@ -7,10 +10,10 @@ import { busyPercent, type CpuTicks } from './host-cpu.ts'
 
 export interface GlanceSources {
   readonly hostCpu: () => CpuTicks
-  /** The quotas of the last full reading. */
+  /** Returns the cgroup CPU quotas that the last full load reading found. */
   readonly quotas: () => readonly CpuQuota[]
   readonly nowMs: () => number
-  /** The text of /proc/thread-self/schedstat. */
+  /** Returns the text of /proc/thread-self/schedstat; null if the system has none. */
   readonly schedule?: () => string | null
 }
 
@@ -22,10 +25,13 @@ interface Counters {
   readonly runs: number
 }
 
-/** A longer time between two calls is a pause, about which a glance says nothing. */
+/** If two CPU samples are further apart than this, sampling had paused, and no result is given. */
 const PAUSE_MS = 1_000
 
-/** Returns a function that gives the figures since its last call; null after a pause. */
+/**
+ * Returns a function that measures CPU usage since its previous call. That function returns null on
+ * its first call, and when the previous call was more than a second ago.
+ */
 export function glanceReader(sources: GlanceSources): () => Glance | null {
   const { quotas, nowMs, schedule = () => readPseudoFile('/proc/thread-self/schedstat') } = sources
   let before: Counters | null = null

@@ -9,30 +9,34 @@ import { allowedCpus } from '../../../base/process/granted.ts'
 import { readPseudoFile } from '../../../base/process/pseudo-file.ts'
 import { systemInformation } from './system-information.ts'
 
-/** Counters since boot, in any unit. */
+/** Total and idle CPU time since boot, in any unit. */
 export interface CpuTicks {
   readonly total: number
   readonly idle: number
 }
 
-/** Returns zeros when the system offers no counters. */
+/** Reads the CPU counters from /proc/stat. Returns zeros if the system has no such counters. */
 export function readHostCpu(procRoot = '/proc', cpuNumbers = allowedCpus(procRoot)): CpuTicks {
   const listed = parseStat(readPseudoFile(join(procRoot, 'stat')) ?? '')
   const whole = listed.get('cpu')
   listed.delete('cpu')
   if (listed.size === 0 && whole !== undefined) return whole
   const allowed = cpuNumbers.map((cpu) => listed.get(`cpu${cpu}`))
-  // LXC lists only the container's CPUs, from 0 on, while the affinity keeps the host's numbers.
+  // Fall back to all listed CPUs if the affinity mask does not match them. LXC renumbers a
+  // container's CPUs from 0, while the mask keeps the host's numbers.
   return allowed.length > 0 && allowed.every((ticks) => ticks !== undefined)
     ? sumOf(allowed)
     : sumOf([...listed.values()])
 }
 
-/** Returns the well-formed lines by name: `cpu` for the whole host, then `cpu0` and so on. */
+/**
+ * Parses /proc/stat into counters by line name: `cpu` for the whole host, then `cpu0` and so on.
+ */
 function parseStat(stat: string): Map<string, CpuTicks> {
   const listed = new Map<string, CpuTicks>()
-  // user nice system idle iowait irq softirq steal. Guest time, which follows, is part of user.
-  // Stolen time counts as busy: it was needed here and not granted.
+  // The columns are: user nice system idle iowait irq softirq steal. Guest time follows, but is
+  // already included in user time. Steal time counts as busy, because this host wanted the CPU and
+  // the hypervisor did not grant it.
   for (const [, name = '', fields = ''] of stat.matchAll(/^(cpu\d*)((?: +\d{1,20}){4,8})/gm)) {
     const ticks = fields.trim().split(/ +/).map(Number)
     const total = ticks.reduce((sum, value) => sum + value, 0)
@@ -51,12 +55,16 @@ export function cpuPercentReader(
   if (platform === 'linux' || platform === 'android' || !showsCpus()) return null
   const { currentLoad } = systemInformation('cpu')
   let hasBaseline = false
-  // The first call takes half a second, for which the start of a node does not wait.
+  // Take the first CPU reading in the background: it needs half a second, which would delay
+  // start-up.
   background(currentLoad().then(() => (hasBaseline = true)))
   return async () => (hasBaseline ? Math.max(0, (await currentLoad()).currentLoad) : null)
 }
 
-/** A sandbox may forbid this call, and systeminformation would throw where nothing can catch it. */
+/**
+ * Whether `os.cpus()` works. A sandbox may forbid the call, and systeminformation would then throw
+ * an error that we cannot catch.
+ */
 function showsCpus(): boolean {
   try {
     return cpus().length > 0

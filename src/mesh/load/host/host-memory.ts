@@ -21,7 +21,7 @@ export interface HostMemory {
   readonly availableBytes: number
 }
 
-/** Default: this system. */
+/** Replacements for the system's memory sources, for tests. Each defaults to the real system. */
 export interface HostMemorySources {
   readonly procRoot?: string
   readonly platform?: NodeJS.Platform
@@ -39,7 +39,8 @@ export function hostMemoryReader({
   log = silentLog,
 }: HostMemorySources = {}): () => HostMemory | Promise<HostMemory> {
   const meminfo = platform === 'linux' ? readPseudoFile(join(procRoot, 'meminfo')) : null
-  // Without this file, systeminformation would count the file cache as used memory.
+  // Use systeminformation only if /proc/meminfo is readable. Otherwise it would count the file
+  // cache as used memory.
   if (/^MemTotal:\s+[1-9].*^Mem(Free|Available):\s+\d/ms.test(meminfo ?? ''))
     return linuxReader(procRoot)
   let macUsedBytes: number | null = null
@@ -71,8 +72,9 @@ export function hostMemoryReader({
 }
 
 /**
- * systeminformation reads on the thread pool, which a busy program may fill. Only the first call
- * waits for it. Later calls return the previous reading, so that the CPU is still reported on time.
+ * Returns a function that reads memory usage on Linux. systeminformation reads on the thread pool,
+ * which a busy program may fill. So only the first call waits for the result. Later calls return
+ * the previous reading at once, so that they do not delay the report of CPU usage.
  */
 function linuxReader(procRoot: string): () => HostMemory | Promise<HostMemory> {
   const { mem } = systemInformation('memory')
@@ -94,7 +96,8 @@ function linuxReader(procRoot: string): () => HostMemory | Promise<HostMemory> {
 }
 
 /**
- * `MemAvailable` leaves out the cache of ZFS, which shrinks to its minimum when memory is needed.
+ * Returns the bytes that the ZFS cache would free under memory pressure. Linux does not include
+ * them in `MemAvailable`.
  */
 function reclaimableZfsBytes(file: string): number {
   const text = existsSync(file) ? (readPseudoFile(file) ?? '') : ''

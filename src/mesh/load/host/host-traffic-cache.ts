@@ -1,12 +1,15 @@
-/** Caches the reading of the host's disks and interfaces, so that scrapes do not wait for it. */
+/** Caches the host's disk and network counters, so that a metrics scrape does not wait for them. */
 import type { Clock } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { HostTraffic } from './host-traffic.ts'
 
-/** Minimum time between two readings. */
+/** Minimum time between two readings of the disk and network counters. */
 const READING_MS = 15_000
 
-/** Returns a function that waits only for the first reading, and returns null after a failure. */
+/**
+ * Wraps `read` in a cache that refreshes in the background. The returned function waits only for
+ * the first reading, and returns null if the last reading failed.
+ */
 export function cachedHostTraffic(
   read: () => Promise<HostTraffic>,
   { clock, log }: { readonly clock: Clock; readonly log: Log },

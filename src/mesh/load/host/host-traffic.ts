@@ -11,15 +11,18 @@ import { readMacDisks, readMacInterfaces, type RunTool, runTool } from './macos.
 
 /** Maximum network interfaces that are reported. */
 export const INTERFACES_MAX = 16
-/** The unit of /proc/diskstats, independent of the disk's sectors. */
+/** /proc/diskstats always counts in 512-byte sectors, whatever the disk's real sector size. */
 const sectorBytes = 512
-/** Devices to skip: they are in memory, or on disks that already include their traffic. */
+/**
+ * Block devices to leave out of the totals: they live in memory, or on top of a physical disk whose
+ * counters already include their traffic.
+ */
 const stackedDisk = /^(?:dm-|md|loop|ram|zram|nbd|fd|sr)\d/
 
 export interface HostTraffic {
-  /** Totals of all disks since boot; null when unknown. */
+  /** Bytes read and written by all disks since boot; null when unknown. */
   readonly disk: { readonly readBytes: number; readonly writtenBytes: number } | null
-  /** All interfaces except loopback. */
+  /** Traffic counters of each network interface, except loopback. */
   readonly interfaces: ReadonlyArray<{
     readonly name: string
     readonly receivedBytes: number
@@ -27,13 +30,16 @@ export interface HostTraffic {
     readonly errors: number
   }>
   /**
-   * The folder's file system; null when unknown. `availableBytes` is the space available to this
-   * process.
+   * Size and free space of the folder's file system; null when unknown. `availableBytes` is the
+   * space that this process may use.
    */
   readonly folder: { readonly sizeBytes: number; readonly availableBytes: number } | null
 }
 
-/** Default: this system. */
+/**
+ * Replacements for the sources of disk and network counters, for tests. Each defaults to the real
+ * system.
+ */
 export interface HostTrafficSources {
   readonly procRoot?: string
   readonly sysRoot?: string
@@ -42,7 +48,8 @@ export interface HostTrafficSources {
 }
 
 /**
- * Unknown values are null or empty.
+ * Reads the host's disk and network counters, and the free space at `folder`. Unknown values are
+ * null or empty.
  * @throws Error when the folder's file system cannot be read
  */
 export async function readHostTraffic(
@@ -74,7 +81,8 @@ async function readCounters({
 }
 
 /**
- * The fields are described in Linux, Documentation/admin-guide/iostats.rst.
+ * Sums the bytes read and written in the text of /proc/diskstats. Its fields are described in
+ * Linux's Documentation/admin-guide/iostats.rst.
  * @param disksFolder has an entry for each whole disk, and none for partitions
  */
 function diskTotals(text: string | null, disksFolder: string): HostTraffic['disk'] {

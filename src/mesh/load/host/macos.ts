@@ -1,6 +1,7 @@
 /**
- * Reads the figures that macOS offers only through its tools. They run asynchronously and without a
- * shell. systeminformation runs several shells for each figure, and blocks on some of them.
+ * Reads memory, disk and network figures on macOS by running its command-line tools, asynchronously
+ * and without a shell. systeminformation would start several shells for each figure, and block on
+ * some of them.
  */
 import { execFile } from 'node:child_process'
 
@@ -11,7 +12,7 @@ export type RunTool = (tool: string, ...args: string[]) => Promise<string>
 
 export const runTool: RunTool = (tool, ...args) =>
   new Promise<string>((resolve) => {
-    // Jobs of cron have no /usr/sbin on their PATH.
+    // cron jobs do not have /usr/sbin on their PATH, so add it.
     const env = { ...process.env, PATH: `${process.env['PATH'] || '/bin'}:/usr/bin:/usr/sbin` }
     execFile(
       tool,
@@ -19,10 +20,13 @@ export const runTool: RunTool = (tool, ...args) =>
       { env, timeout: TOOL_TIMEOUT_MS, killSignal: 'SIGKILL' },
       (error, output) => resolve(error === null ? output : ''),
     )
-    // `execFile` itself throws in a sandbox that forbids new processes.
+    // Also catch synchronous errors: `execFile` throws in a sandbox that forbids new processes.
   }).catch(() => '')
 
-/** Returns the memory of applications, the kernel and the compressor; null when unknown. */
+/**
+ * Returns the bytes of memory used by applications, the kernel and macOS's memory compressor; null
+ * when unknown.
+ */
 export async function readMacUsedBytes(run: RunTool): Promise<number | null> {
   const output = await run('vm_stat')
   const pages = (key: string): number => sumOfMatches(output, new RegExp(`^${key}: +(\\d+)`, 'gm'))
@@ -35,7 +39,7 @@ export async function readMacUsedBytes(run: RunTool): Promise<number | null> {
   return usedBytes > 0 ? usedBytes : null
 }
 
-/** Returns the totals of all disks since boot; null when unknown. */
+/** Returns the bytes read and written by all disks since boot; null when unknown. */
 export async function readMacDisks(
   run: RunTool,
 ): Promise<{ readonly readBytes: number; readonly writtenBytes: number } | null> {

@@ -1,7 +1,7 @@
 /**
- * Measures the load of this host and process. It compares the host's figures with those of the
- * control groups and reports the higher load: a container at its quota is loaded on an idle host,
- * and one below its quota is loaded on a busy host.
+ * Measures the CPU and memory load of this host and process. It compares the host's usage with the
+ * usage of the process's cgroups, and reports the higher one. So a container at its quota counts as
+ * loaded even on an idle host, and a container below its quota counts as loaded on a busy host.
  */
 import { availableParallelism } from 'node:os'
 import { type Log, silentLog } from '../../../base/log.ts'
@@ -15,21 +15,23 @@ import { busyPercent, cpuPercentReader, readHostCpu, type CpuTicks } from './hos
 import { type HostMemory, hostMemoryReader } from './host-memory.ts'
 
 /**
- * Shortest time between two readings. CPU counters tick every 10 ms, so a percentage over less is
- * noise.
+ * Minimum time between two load readings. CPU counters tick every 10 ms, so a percentage over a
+ * shorter time would be noise.
  */
 const windowMsMin = 100
-/** Time between two searches for CPU and memory limits, as long as the process has none. */
+/** While the process has no cgroup limit on CPU or memory, check for new limits this often. */
 const limitsMs = 10_000
 
 export interface LoadProbe {
   read(): Promise<LoadReading>
-  /** The CPU since the last call; null after a pause. */
+  /**
+   * Takes a quick sample of CPU usage since the last call. Returns null if that was over 1 s ago.
+   */
   glance?(): Glance | null
   close(): void
 }
 
-/** Sources of the figures. Default: this system. */
+/** Replacements for the sources of load figures, for tests. Each defaults to the real system. */
 export interface SystemLoadSources {
   readonly hostCpu?: () => CpuTicks
   readonly hostMemory?: () => HostMemory | Promise<HostMemory>
@@ -41,7 +43,7 @@ export interface SystemLoadSources {
   readonly log?: Log
 }
 
-/** Counters at one moment. A reading is the difference of two. */
+/** The CPU counters at one moment. Usage is computed from the difference between two such sets. */
 interface Counters {
   readonly atMs: number
   readonly hostCpu: CpuTicks
@@ -50,8 +52,8 @@ interface Counters {
 }
 
 /**
- * `read()` rejects while the process is out of file descriptors, and works again later. Overlapping
- * calls share one reading.
+ * Creates the probe that reads CPU and memory usage. Its `read()` rejects while the process is out
+ * of file descriptors, and works again later. Concurrent calls share one reading.
  */
 export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProbe {
   let cpuNumbers: number[] = []
@@ -101,7 +103,7 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
         : 0
     hostPercent =
       (await readPercent?.()) ?? busyPercent(before.hostCpu, after.hostCpu) ?? hostPercent
-    // Without counters that tick, the host is taken to be as busy as this process.
+    // If the host's CPU counters are unavailable, use this process's CPU usage as the host's.
     const ownPercent = elapsedUs < windowMsMin * 1000 ? 0 : processCpuPercent / hostCores
     const cpuPercents = [
       hostPercent ?? ownPercent,
@@ -109,7 +111,7 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
     ]
     const tightest = [
       { limitBytes: memory.totalBytes, usedBytes: memory.totalBytes - memory.availableBytes },
-      // A limit above the host's memory has no effect.
+      // Ignore cgroup limits above the host's total memory, because they have no effect.
       ...after.cgroup.memory.filter(({ limitBytes }) => limitBytes < memory.totalBytes),
     ].reduce((tighter, next) =>
       next.usedBytes / next.limitBytes > tighter.usedBytes / tighter.limitBytes ? next : tighter,
@@ -140,7 +142,7 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
   }
 }
 
-/** CPU usage relative to each quota that was already present. */
+/** Returns the CPU usage in percent of each cgroup quota that exists in both readings. */
 function quotaPercents(before: CgroupReading, after: CgroupReading, elapsedUs: number): number[] {
   if (elapsedUs <= 0) return []
   return after.cpu.flatMap(({ path, cores, usedUs }) => {
