@@ -1,6 +1,7 @@
 /**
- * How long the node has waited for a CPU in the last minutes, for `rdb doctor`. Only the periods in
- * which it waited longer than it ran count, so that calm minutes do not hide a bad one.
+ * Records how long the node has waited for a CPU in the last five minutes, for `rdb doctor`. Only
+ * the 10 s periods in which the node waited longer than it ran are counted, so that calm minutes do
+ * not hide a bad one.
  */
 
 const PERIOD_MS = 10_000
@@ -24,7 +25,7 @@ export class CpuWaits {
     return this.#last === null || nowMs - this.#last.atMs >= PERIOD_MS
   }
 
-  /** Ends a period. `totals` count from the start of the thread. */
+  /** Closes the current measuring period. `totals` are cumulative since the thread started. */
   handleTotals(nowMs: number, totals: CpuTimes): void {
     const last = this.#last ?? totals
     this.#last = { ...totals, atMs: nowMs }

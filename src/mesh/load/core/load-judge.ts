@@ -1,21 +1,21 @@
 /**
- * Decides whether a load is too high for one set of thresholds. A node has one set, and databases
- * may have their own: a copy that serves dashboards may run the host hotter than one that serves
- * sign-ins.
+ * Decides whether the host is overloaded, for one set of CPU and memory thresholds. The node has
+ * one set, and each database may have its own: a dashboard database may tolerate a busier host than
+ * a sign-in database.
  *
- * Each measure has hysteresis: overload begins at the threshold and ends after a whole `dwellMs` at
- * or below the threshold less `leaveMarginPercent`. A load that hovers at the threshold thus
- * changes nothing. The dwell is checked with each reading, not by a timer: silence from the sampler
- * does not prove that the load is gone.
+ * CPU and memory each have hysteresis. An overload begins at the threshold. It ends once the value
+ * has stayed at least `leaveMarginPercent` below the threshold for `dwellMs`. So a load that hovers
+ * around the threshold does not flap. The end is checked at each reading and not by a timer,
+ * because missing readings do not prove that the load is gone.
  *
- * A fire drill pins the reported load. It counts at once and leaves no trace, because the watches
- * keep following the measured load.
+ * A drill (`rdb drill`) replaces the measured load with fixed values. A drill takes effect at once
+ * and has no after-effect, because the hysteresis keeps tracking only the measured load.
  */
 import { leavePercentOf } from './options.ts'
 import type { LoadThresholds } from './types.ts'
 import { excessText, roundBeside } from './overload-text.ts'
 
-/** A load pinned by a fire drill; null leaves a measure as it is. */
+/** The simulated load of a drill (`rdb drill`). A null field means: use the measured value. */
 export interface PinnedLoad {
   readonly cpuPercent: number | null
   readonly memoryPercent: number | null
@@ -32,7 +32,10 @@ export class LoadJudge {
     this.#memoryWatch = new OverloadWatch(thresholds.memoryPercent, thresholds)
   }
 
-  /** `cpuPercent` is null while there are too few readings to tell a load from a peak. */
+  /**
+   * Takes a new measurement. `cpuPercent` is null while there are too few readings to tell
+   * sustained load from a short spike.
+   */
   handleMeasured(
     nowMs: number,
     {
@@ -76,7 +79,7 @@ export class LoadJudge {
   }
 }
 
-/** Compares one measure with its threshold, with hysteresis. */
+/** Tracks whether one value, CPU or memory usage, is over its threshold, with hysteresis. */
 class OverloadWatch {
   readonly #enterPercent: number
   readonly #leavePercent: number

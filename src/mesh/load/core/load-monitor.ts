@@ -1,17 +1,19 @@
 /**
- * This node's own load: what it reports, and whether it counts as overloaded.
+ * Turns readings of this host's CPU and memory into the load that the node reports, and decides
+ * whether the node is overloaded.
  *
- * CPU readings are averages over about a second, so one garbage collection or compilation can show
- * 100 %. The reported CPU is therefore the **median of the last three readings**: a peak of one
- * second never shows, and a lasting load shows with its second reading, at its full height. An
- * exponential average would approach a constant load without reaching it, so that 80 % would never
- * cross a threshold of 80 %, and it would drag a peak along. Memory is a level, not a rate, and is
- * reported as read. Hysteresis prevents flapping at the threshold (load-judge.ts).
+ * A CPU reading is an average over about a second, so one garbage collection or compilation can
+ * show 100 %. The reported CPU is therefore the **median of the last three readings**. A one-second
+ * spike never shows, and a sustained load shows in full from its second reading. An exponential
+ * average would be worse: it remembers spikes, and it never quite reaches a constant load, so a
+ * load of 80 % would never cross a threshold of 80 %. Memory usage is reported as read. Hysteresis
+ * prevents flapping at the threshold (load-judge.ts).
  *
- * CPU overload needs three readings, because the start of the process is itself a peak.
+ * The node cannot be overloaded by CPU before its third reading, because start-up is itself a
+ * spike.
  *
- * A fire drill pins the *reported* load. The measured load is still followed, so that it is right
- * at once when the drill ends.
+ * A drill (`rdb drill`) overrides the *reported* load. The real load is still measured, so that the
+ * report is correct as soon as the drill ends.
  */
 import { Deadlines } from '../../../base/core/deadlines.ts'
 import type { LoadDigest } from '../../membership/core/types.ts'
@@ -28,11 +30,13 @@ import { reachesThreshold, roundBeside } from './overload-text.ts'
 import { Strain } from './strain.ts'
 
 const smoothingReadings = 3
-/** Delay of the first snapshot, so that it rests on three readings. */
+/**
+ * Delay before the first load report is gossiped, so that the report is based on three readings.
+ */
 const firstPublishMs = 2_500
-/** Minimum time between two snapshots that report changed service times. */
+/** Minimum time since the last load report before a change in query times triggers another. */
 const servicePublishMs = 5_000
-/** Factor by which a service time must change to be published at once. */
+/** Factor by which a database's typical query time must change to trigger an early load report. */
 const serviceChangeMin = 2
 
 export interface DrillInput extends PinnedLoad {
@@ -40,9 +44,11 @@ export interface DrillInput extends PinnedLoad {
 }
 
 export type LoadEffect =
-  /** Gossip `snapshot()`. */
+  /** Tells the driver to gossip the load report that `snapshot()` returns. */
   | { readonly kind: 'publish' }
-  /** `database` is null for the node's own thresholds. */
+  /**
+   * An overload began or ended, by the thresholds of `database`, or by the node's if it is null.
+   */
   | {
       readonly kind: 'overload-entered' | 'overload-left'
       readonly reason: string
@@ -53,11 +59,13 @@ export interface LoadMonitorSettings {
   readonly peerId: string
   readonly intervalMs?: number
   readonly thresholds?: Readonly<Partial<LoadThresholds>>
-  /** Thresholds by database. They do not affect what the node reports to others. */
+  /**
+   * Per-database overload thresholds. They do not affect the load that the node reports to peers.
+   */
   readonly thresholdsOf?: ReadonlyMap<string, Readonly<Partial<LoadThresholds>>>
 }
 
-/** The node's load, judged by the thresholds of one database. */
+/** Whether the node counts as overloaded under the thresholds of one database, and why. */
 export interface DatabaseLoad {
   readonly overloaded: boolean
   readonly reason: string | null
@@ -66,7 +74,7 @@ export interface DatabaseLoad {
 
 type Deadline = 'publish' | 'drill-end'
 
-/** Thresholds of a database itself, and the judge that applies them. */
+/** The thresholds that one database overrides, and the `LoadJudge` that applies them. */
 interface DatabaseJudge {
   readonly own: Readonly<Partial<LoadThresholds>>
   readonly judge: LoadJudge
@@ -74,14 +82,17 @@ interface DatabaseJudge {
 
 export class LoadMonitor {
   readonly strain = new Strain()
-  /** The driver glances only for a while after routing has asked about the strain. */
+  /**
+   * Called whenever routing calls `strainFor`. The driver then takes quick CPU samples for a few
+   * seconds, so that an idle node takes none.
+   */
   onStrainAsked: (() => void) | null = null
   #options: LoadOptions
   readonly #peerId: string
   readonly #deadlines = new Deadlines<Deadline>()
   readonly #cpuReadings: number[] = []
   #judge: LoadJudge
-  /** Databases with their own thresholds. */
+  /** The overload state of each database that has its own thresholds, by database name. */
   readonly #judgeOf: Map<string, DatabaseJudge>
   readonly #overloadedDatabases = new Set<string>()
   #measured: LoadReading = {
@@ -99,13 +110,13 @@ export class LoadMonitor {
   #readyDatabases: readonly string[] = []
   #lagsMs: Readonly<Record<string, number>> = {}
   #serviceTimesMs: Readonly<Record<string, number>> = {}
-  /** The service times of the last snapshot, and its time. */
+  /** The typical query times, by database, that the last gossiped load report contained. */
   #servicePublished: Readonly<Record<string, number>> = {}
   #publishedAtMs = -Infinity
   #sequence = 0
   #slowdown = 1
 
-  // Routing reads these for each query, so they are plain fields that every input updates.
+  // Routing reads the next three values for every query, so they are cached in plain fields.
   #cpuPercent = 0
   #memoryPercent = 0
   #overloaded = false
@@ -123,14 +134,14 @@ export class LoadMonitor {
     )
   }
 
-  // --- getters
+  // --- Getters
 
-  /** The thresholds of the node, and the time between its reports. */
+  /** The node's overload thresholds, and the interval between its load reports. */
   get options(): LoadOptions {
     return this.#options
   }
 
-  /** The reported value: smoothed or pinned. */
+  /** The CPU usage that the node reports: the median of three readings, or the value of a drill. */
   get cpuPercent(): number {
     return this.#cpuPercent
   }
@@ -147,7 +158,7 @@ export class LoadMonitor {
     return this.#overloaded
   }
 
-  /** The cores that this node may use; a fraction under a quota. */
+  /** The number of cores that this node may use. A cgroup quota can make it a fraction. */
   get cores(): number {
     return this.#cores
   }
@@ -156,20 +167,23 @@ export class LoadMonitor {
     return this.#drill !== null
   }
 
-  /** Null while there is no trusted forecast. */
+  /** The forecast of this node's CPU usage; null while there is no reliable forecast. */
   get expected(): ExpectedLoad | null {
     return this.#expected
   }
 
-  /** The expected load as peers see it. */
+  /**
+   * The CPU forecast as it is sent to peers, with a flag that says whether it predicts overload.
+   */
   get reportedForecast(): ReportedForecast | null {
     const expected = this.#expected
     return expected && { ...expected, overloaded: this.expectedOverload(this.options) !== null }
   }
 
   /**
-   * Returns the forecast if it expects an overload: its band reaches the threshold, and its mean
-   * is at least the level at which an overload ends.
+   * Returns the CPU forecast if it predicts an overload, otherwise null. It predicts one if its
+   * upper bound reaches the threshold, and its mean is at least the level at which an overload
+   * ends.
    */
   expectedOverload({ cpuPercent, leaveMarginPercent }: LoadThresholds): ExpectedLoad | null {
     const expected = this.#expected
@@ -177,17 +191,20 @@ export class LoadMonitor {
     return expected.cpuPercent >= leavePercentOf(cpuPercent, leaveMarginPercent) ? expected : null
   }
 
-  /** True while the node is still overloaded, but back below its thresholds. */
+  /**
+   * True while the load is back below the thresholds, but hysteresis still keeps the node marked as
+   * overloaded.
+   */
   get isRecovering(): boolean {
     return this.#overloaded && !reachesThreshold(this, this.options)
   }
 
-  /** A text such as "CPU 85% exceeds threshold 80%"; null if not overloaded. */
+  /** Why the node is overloaded, such as "CPU 85% exceeds threshold 80%"; null if it is not. */
   get overloadReason(): string | null {
     return this.#judge.reason(this, this.#drill)
   }
 
-  /** Judges the load by the thresholds of the database. O(1). */
+  /** Returns whether the node is overloaded under the thresholds of `database`. O(1). */
   loadFor(database: string): DatabaseLoad {
     const judge = this.#judgeOf.get(database)?.judge
     if (judge === undefined)
@@ -200,8 +217,9 @@ export class LoadMonitor {
   }
 
   /**
-   * The number of statements that run here at once without waiting for a core. Infinity if that
-   * must not move reads: a drill pins the load, or the database may use all of the CPU.
+   * Returns how many statements can run here at once without waiting for a core. Returns Infinity
+   * if busy cores must not send reads to peers: during a drill, or if the database's CPU threshold
+   * is 100 %.
    */
   coresFor(database: string): number {
     const isIgnored = this.#drill !== null || this.thresholdsFor(database).cpuPercent >= 100
@@ -209,7 +227,8 @@ export class LoadMonitor {
   }
 
   /**
-   * Returns the CPU of the last moments if that should move the database's reads; otherwise null.
+   * Detects a CPU burst before it counts as an overload. If every quick CPU sample of the last 0.7
+   * s was above the database's threshold, returns their mean in percent. Otherwise returns null.
    */
   strainFor(database: string): number | null {
     const { cpuPercent } = this.thresholdsFor(database)
@@ -219,12 +238,14 @@ export class LoadMonitor {
     return !isStarting && this.strain.leastPercent > cpuPercent ? this.strain.meanPercent : null
   }
 
-  /** Whether the host is overloaded, and not just by a drill. */
+  /** Whether the node is overloaded by real load. Always false during a drill. */
   get isPressed(): boolean {
     return this.overloaded && this.#drill === null
   }
 
-  /** The CPU of the readings, or less if the glances show that it has fallen since. */
+  /**
+   * The reported CPU usage, or a lower value if the latest quick samples show that it has fallen.
+   */
   get presentCpuPercent(): number {
     const peakPercent = this.#drill === null ? this.strain.peakPercent : null
     return Math.min(this.cpuPercent, peakPercent ?? 100)
@@ -235,7 +256,7 @@ export class LoadMonitor {
     return this.#judgeOf.get(database)?.judge.thresholds ?? this.options
   }
 
-  /** The short report in datagrams and query answers. */
+  /** Returns the short load report that is piggybacked on datagrams and query responses. */
   digest(): LoadDigest {
     return {
       cpuPercent: this.#cpuPercent,
@@ -268,9 +289,9 @@ export class LoadMonitor {
     }
   }
 
-  // --- inputs
+  // --- Inputs
 
-  /** Ignores invalid readings. Percentages above 100 are noise and become 100. */
+  /** Takes a new load reading. Ignores an invalid one, and caps percentages at 100. */
   handleReading(nowMs: number, reading: LoadReading): LoadEffect[] {
     if (!isLoad(reading)) return []
     const { cpuPercent, memoryPercent, memoryBytes, processCpuPercent, eventLoopDelayMs } = reading
@@ -298,18 +319,22 @@ export class LoadMonitor {
     this.#sequence++
   }
 
-  /** Sets the statements under way that PostgreSQL clients have sent to a local server. */
+  /**
+   * Sets the number of in-flight statements that PostgreSQL clients have sent to a local server.
+   */
   setRelayed(inFlight: number): void {
     this.#relayed = inFlight
     this.#sequence++
   }
 
-  /** Sets the number of intervals between two regular reports (slow-pace.ts). */
+  /** Makes the node gossip its load only once every `factor` intervals (see slow-pace.ts). */
   setSlowdown(factor: number): void {
     this.#slowdown = factor
   }
 
-  /** Sets the databases that are ready and their known lags, for the next snapshot. */
+  /**
+   * Sets the databases that are ready here, and their replication lags, for the next load report.
+   */
   setReadyDatabases(names: readonly string[], lagsMs: Readonly<Record<string, number>> = {}): void {
     this.#readyDatabases = [...names]
     this.#lagsMs = lagsMs
@@ -317,8 +342,8 @@ export class LoadMonitor {
   }
 
   /**
-   * Sets the forecast for routing and for the next snapshot, rounded to whole percent within 0–100.
-   * It holds until the next call. Pass null if no forecast is trusted.
+   * Sets the CPU forecast that routing and the next load report use, rounded to whole percent
+   * within 0–100. It applies until the next call. Pass null if there is no reliable forecast.
    */
   setExpected(expected: ExpectedLoad | null): void {
     const whole = (percent: number): number => Math.round(Math.min(100, Math.max(0, percent)))
@@ -333,7 +358,7 @@ export class LoadMonitor {
     this.#sequence++
   }
 
-  /** Sets the expected query times by database; publishes large changes at once. */
+  /** Sets the expected query time of each database. A large change triggers a load report. */
   handleServiceTimes(
     nowMs: number,
     serviceTimesMs: Readonly<Record<string, number>>,
@@ -346,7 +371,7 @@ export class LoadMonitor {
     return isNew ? [{ kind: 'publish' }] : []
   }
 
-  // --- commands
+  // --- Commands
 
   /** Starts or replaces a drill. The caller has checked that the percentages are 0–100. */
   startDrill(nowMs: number, { cpuPercent, memoryPercent, forMs }: DrillInput): LoadEffect[] {
@@ -363,8 +388,8 @@ export class LoadMonitor {
   }
 
   /**
-   * Sets the thresholds of a database; missing ones, or all if null, are the node's. They apply to
-   * the latest load at once, without waiting for a reading or a dwell.
+   * Sets the overload thresholds of a database. Omitted thresholds, or all if `thresholds` is null,
+   * fall back to the node's. The latest load is checked against the new thresholds at once.
    * @throws MeshError ERR_OPTION_INVALID; then nothing changes
    */
   setThresholds(
@@ -383,8 +408,8 @@ export class LoadMonitor {
   }
 
   /**
-   * Sets the thresholds of the node, and judges the latest load by them at once. They also apply to
-   * databases without thresholds of their own.
+   * Sets the node's overload thresholds, and checks the latest load against them at once. They also
+   * apply to databases without thresholds of their own.
    * @throws MeshError ERR_OPTION_INVALID; then nothing changes
    */
   setNodeThresholds(nowMs: number, thresholds: LoadThresholds): LoadEffect[] {
@@ -404,7 +429,7 @@ export class LoadMonitor {
     return this.#settle(nowMs, false)
   }
 
-  // --- time
+  // --- Timers
 
   nextDeadlineMs(): number | null {
     return this.#deadlines.nextMs()
@@ -433,16 +458,21 @@ export class LoadMonitor {
     return effects
   }
 
-  // --- inside
+  // --- Private methods
 
-  /** Creates a judge. With `nowMs`, it judges the latest load at once. */
+  /**
+   * Creates a `LoadJudge` with the thresholds `own`. If `nowMs` is given, the judge is fed the
+   * latest measured load at once.
+   */
   #judgeWith(own: Readonly<Partial<LoadThresholds>>, nowMs: number | null = null): DatabaseJudge {
     const judge = new LoadJudge(parseLoadOptions({ ...this.#options, ...own }))
     if (nowMs !== null && this.#cpuReadings.length > 0) judge.handleMeasured(nowMs, this.#judged())
     return { own, judge }
   }
 
-  /** The CPU is unknown until there are enough readings. */
+  /**
+   * Returns the load to compare with the thresholds. CPU is null until there are three readings.
+   */
   #judged(): { readonly cpuPercent: number | null; readonly memoryPercent: number } {
     const { cpuPercent, memoryPercent } = this.#measured
     return {
@@ -452,15 +482,18 @@ export class LoadMonitor {
   }
 
   /**
-   * Returns the service time of the only ready database. Null with several, for which a single
-   * figure would mislead.
+   * Returns the expected query time if exactly one database is ready. With several databases, a
+   * single figure would mislead, so it returns null.
    */
   #onlyServiceMs(): number | null {
     const [name, ...others] = this.#readyDatabases
     return name === undefined || others.length > 0 ? null : (this.#serviceTimesMs[name] ?? null)
   }
 
-  /** Updates the reported load from measurement and drill, and returns what changed. */
+  /**
+   * Recomputes the reported load from the measurement and any drill. Returns the effects: overloads
+   * that began or ended, and whether to gossip a report.
+   */
   #settle(nowMs: number, isDrillChange: boolean): LoadEffect[] {
     const before = this.#overloaded
     this.#cpuPercent = this.#drill?.cpuPercent ?? this.#measured.cpuPercent
@@ -476,12 +509,13 @@ export class LoadMonitor {
         reason: this.#describeRelief(this.options),
         database: null,
       })
-    // Nodes that share a host cross a threshold together, and would load it with their reports.
+    // Gossip the change at once, unless this node reports at a reduced rate. Many such nodes may
+    // share a host and cross a threshold together, and their reports would add to the host's load.
     if ((effects.length > 0 && this.#slowdown === 1) || isDrillChange) {
       effects.push({ kind: 'publish' })
       this.#deadlines.set('publish', nowMs + this.options.intervalMs)
     }
-    // Thresholds of databases do not affect the published load.
+    // An overload under a database's own thresholds is logged, but triggers no load report.
     for (const [database, { judge }] of this.#judgeOf) {
       const reason = judge.reason(this, this.#drill)
       if (reason !== null && !this.#overloadedDatabases.has(database)) {
@@ -502,7 +536,7 @@ export class LoadMonitor {
   }
 }
 
-/** Returns whether a service time has become known, or changed enough to be published at once. */
+/** Whether a query time is new, or differs enough from the gossiped one to be gossiped early. */
 function isMuchChanged(ms: number | undefined, publishedMs: number | undefined): boolean {
   if (ms === undefined) return false
   return (

@@ -36,7 +36,10 @@ export const LOAD_OPTIONS = {
 
 export type LoadOptions = { readonly [Name in keyof typeof LOAD_OPTIONS]: number }
 
-/** Returns the load at which an overload ends. The default margin gives way to a low threshold. */
+/**
+ * Returns the load at which an overload ends: the threshold minus the margin, or half the threshold
+ * if the margin is as large as the threshold.
+ */
 export function leavePercentOf(thresholdPercent: number, marginPercent: number): number {
   return marginPercent < thresholdPercent ? thresholdPercent - marginPercent : thresholdPercent / 2
 }

@@ -1,16 +1,23 @@
-/** Texts that say why a node is overloaded. Each agrees with the figures that it shows. */
+/**
+ * Builds the messages that say why a node is overloaded, with rounding that never contradicts them.
+ */
 import type { LoadThresholds } from './types.ts'
 
 export type LoadFigures = Pick<LoadThresholds, 'cpuPercent' | 'memoryPercent'>
 
-/** Rounds a percentage, but never across the threshold that is shown beside it. */
+/**
+ * Rounds a percentage for display without crossing the threshold: with a threshold of 80, 79.6
+ * becomes 79.
+ */
 export function roundBeside(percent: number, threshold: number): number {
   const rounded = Math.round(percent)
   if (percent >= threshold) return Math.max(rounded, threshold)
   return rounded < threshold ? rounded : Math.floor(percent)
 }
 
-/** Describes a measure that is at or above its threshold. */
+/**
+ * Returns a text such as "CPU 85% exceeds threshold 80%", for a value at or above its threshold.
+ */
 export function excessText(measure: string, percent: number, threshold: number): string {
   const shown = roundBeside(percent, threshold)
   return `${measure} ${shown}% ${shown > threshold ? 'exceeds' : 'has reached'} threshold ${threshold}%`
@@ -20,7 +27,10 @@ export function reachesThreshold(load: LoadFigures, thresholds: LoadFigures): bo
   return load.cpuPercent >= thresholds.cpuPercent || load.memoryPercent >= thresholds.memoryPercent
 }
 
-/** Shows the load of an overloaded peer, and explains figures below the local thresholds. */
+/**
+ * Formats the CPU and memory usage of an overloaded peer. If both are below the local node's
+ * thresholds, the text adds why the peer may still count as overloaded.
+ */
 export function peerLoadText(load: LoadFigures, thresholds: LoadFigures): string {
   const figures = `CPU ${Math.round(load.cpuPercent)}%, memory ${Math.round(load.memoryPercent)}%`
   return reachesThreshold(load, thresholds)
@@ -28,12 +38,16 @@ export function peerLoadText(load: LoadFigures, thresholds: LoadFigures): string
     : `${figures} now; it is recovering from a peak, or has lower thresholds`
 }
 
-/** Explains why the local node is still overloaded at a low load. */
+/**
+ * Returns a suffix for status output if the node is still marked overloaded after its load fell.
+ */
 export function recoveryNote({ isRecovering }: { readonly isRecovering?: true }): string {
   return isRecovering === true ? ', recovering from a peak' : ''
 }
 
-/** Whether the reason for the status of a copy is its load. */
+/**
+ * Whether the text that explains a copy's status names CPU, memory or host overload as the cause.
+ */
 export function isLoadReason(reason: string): boolean {
   return /^(?:CPU|memory|its host is overloaded)\b/.test(reason)
 }

@@ -1,65 +1,85 @@
 /**
- * Keeps the latest load of every peer from two sources: gossiped snapshots, which also name the
- * ready databases, and digests, which are frequent and travel on datagrams and query answers. The
- * reporter numbers both with one counter, so an older report never replaces a newer one.
+ * Keeps the latest load of every peer. Reports come in two forms. A **snapshot** is the full
+ * report, sent by gossip. A **digest** is a short, frequent report on datagrams and query
+ * responses. The peer numbers both with one counter, so an older report never replaces a newer one.
  *
- * The counter restarts with the reporter, so numbers are compared only within one **epoch** (the
- * record's `datagramEpoch`: unix ms of that start by the reporter's clock). A snapshot made before
- * the epoch began is a straggler of the previous process, or comes from a clock that was set back.
- * If a clock or counter runs backwards, the peer is not locked out for long: figures that were not
- * renewed for `supersededAfterMs` give way to any report.
+ * The counter restarts when the peer restarts, so numbers are compared only within one **epoch**.
+ * The epoch is the peer's start time in Unix ms by its own clock (`datagramEpoch` in its member
+ * record). A snapshot created before the epoch is a late message from the peer's previous process,
+ * or the peer's clock was set back. So that a clock or counter that runs backwards cannot block
+ * updates for long, any report is accepted once the stored one is older than `supersededAfterMs`.
  *
- * The age of a figure is that of its measurement, not of its arrival. Two clocks cannot be
- * compared, but their difference can be bounded: among all snapshots of a reporter, the one with
- * the least difference between receipt (local clock) and creation (reporter's clock) was the
- * fastest, and every other one is late by the excess. The least is taken over the current and the
- * previous `offsetPeriodMs`, so that a changed or drifting clock is forgiven. Sequence numbers
- * cannot show this: they count changes, not time. A digest comes straight from the reporter and
- * counts from its receipt. Extension.
+ * A report's age counts from its creation, not from its arrival. The two nodes' clocks may differ,
+ * so the delay in transit is estimated. For each snapshot, take the local arrival time minus the
+ * peer's creation time. The snapshot with the smallest difference was the fastest, and any other is
+ * late by its excess over that minimum. The minimum covers only the current and the previous
+ * `offsetPeriodMs`, so that it adapts to a changed or drifting clock. A digest comes directly from
+ * the peer, so its age counts from its arrival. This estimate of age is our own extension.
  */
 import type { LoadDigest } from '../../membership/core/types.ts'
 import type { LoadSnapshot, ReportedForecast } from './types.ts'
 
 export interface PeerLoad extends LoadDigest {
   readonly epoch: number
-  /** Estimated time of the report, by the local monotonic clock. */
+  /** Estimated time at which the peer created the load report, by the local monotonic clock. */
   readonly reportedAtMs: number
-  /** Expected query times by database, from the latest snapshot. */
+  /** The peer's expected query time for each database, from its latest gossiped load report. */
   readonly serviceTimesMs: Readonly<Record<string, number>>
-  /** Null until the first snapshot. */
+  /** The databases that the peer can serve; null until its first gossiped load report arrives. */
   readonly readyDatabases: readonly string[] | null
-  /** Lag behind the primary by database, from the latest snapshot. */
+  /** The peer's replication lag for each database, from its latest gossiped load report. */
   readonly lagsMs: Readonly<Record<string, number>>
-  /** The forecast in the latest snapshot; null without one. */
+  /** The CPU forecast in the peer's latest gossiped load report; null if it had none. */
   readonly expected: ReportedForecast | null
 }
 
-/** Longer than any pause between two digests in a healthy mesh. */
+/**
+ * After this time without an accepted load report from a peer, accept any report, even one that
+ * looks older. A healthy mesh never has so long a gap between two reports.
+ */
 const supersededAfterMs = 90_000
-/** After a clock is set back, its snapshots look old for at most twice this time. */
+/**
+ * How long the smallest clock offset to a peer is remembered. After a peer's clock is set back, its
+ * load reports look stale for at most twice this time.
+ */
 const offsetPeriodMs = 300_000
 const peersMaxDefault = 10_000
 
 interface Entry {
   load: PeerLoad
-  /** Sequence of the latest snapshot; −1 before the first. */
+  /** Sequence number of the peer's latest gossiped load report; −1 before the first. */
   readySequence: number
-  /** Time of the latest accepted report. */
+  /** Local time at which the latest accepted load report arrived. */
   receivedAtMs: number
-  /** Least receipt (local clock) less creation (reporter's clock), in this and the last period. */
+  /**
+   * The smallest difference between a report's arrival (local clock) and its creation (peer's
+   * clock) in the current period. `offsetBeforeMs` is the same for the previous period.
+   */
   offsetMs: number
   offsetBeforeMs: number
   offsetSinceMs: number
-  /** Receipt less creation of the last two snapshots, or of one after the clock was set back. */
+  /**
+   * Arrival time minus creation time for the peer's last two gossiped reports. Only the last one is
+   * kept after the peer's clock was set back.
+   */
   recentOffsetsMs: readonly number[]
-  /** Creation of this epoch's last snapshot, by the reporter's clock; null without one. */
+  /**
+   * Creation time of the peer's last gossiped report, by the peer's clock; null if none has arrived
+   * since this entry was created.
+   */
   lastWallMs: number | null
-  /** Time of the first report of this epoch. */
+  /**
+   * Local time at which this entry was created, normally by the first report after the peer's
+   * start.
+   */
   readonly sinceMs: number
 }
 
 export class PeerLoads {
-  /** The factor by which reports of some members may be rarer (slow-pace.ts). */
+  /**
+   * In a large mesh, members without a database copy report their load this many times less often
+   * (see slow-pace.ts).
+   */
   slowdown = 1
   readonly #entries = new Map<string, Entry>()
   readonly #peersMax: number
@@ -76,13 +96,16 @@ export class PeerLoads {
     return this.#entries.get(peerId)?.load ?? null
   }
 
-  /** Age of the latest figures; null without any. */
+  /** Returns the age of the peer's latest load report; null if there is none. */
   ageMs(nowMs: number, peerId: string): number | null {
     const load = this.get(peerId)
     return load === null ? null : nowMs - load.reportedAtMs
   }
 
-  /** `epoch` comes from the reporter's current record. Returns false if nothing was new. */
+  /**
+   * Stores a gossiped load report. `epoch` is the peer's start time, from its member record.
+   * Returns false if the report contained nothing new.
+   */
   handleSnapshot(nowMs: number, snapshot: LoadSnapshot, epoch = 0): boolean {
     if (isStraggler(nowMs, this.#entries.get(snapshot.peerId), snapshot, epoch)) return false
     const {
@@ -113,16 +136,19 @@ export class PeerLoads {
     return isNewFigures || isNewReady
   }
 
-  /** `epoch` comes from the reporter's current record. Returns false if nothing was new. */
+  /**
+   * Stores a short load report from a datagram or query response. `epoch` is the peer's start time,
+   * from its member record. Returns false if the report contained nothing new.
+   */
   handleDigest(nowMs: number, peerId: string, digest: LoadDigest, epoch = 0): boolean {
     const entry = this.#entryFor(nowMs, peerId, epoch)
     return entry !== null && this.#takeFigures(nowMs, entry, nowMs, digest)
   }
 
   /**
-   * How far the local clock is ahead of the reporter's, by the faster of its last two
-   * snapshots, so that a corrected clock shows soon. Negative if behind, null without a snapshot.
-   * `nowMs` and `wallMs` must be of the same moment.
+   * Estimates how far the local wall clock is ahead of the peer's: negative if it is behind, null
+   * if the peer has gossiped no report. Only the last two reports count, so that a corrected clock
+   * shows soon. `nowMs` (monotonic) and `wallMs` (Unix time) must be read at the same moment.
    */
   clockAheadMs(nowMs: number, wallMs: number, peerId: string): number | null {
     const offsetMs = Math.min(...(this.#entries.get(peerId)?.recentOffsetsMs ?? []))
@@ -133,7 +159,10 @@ export class PeerLoads {
     this.#entries.delete(peerId)
   }
 
-  /** The entry to update, a new one for a new epoch; null for an earlier epoch or without room. */
+  /**
+   * Returns the peer's entry, or a new entry if the peer has restarted or its entry is stale.
+   * Returns null if the report is from an earlier run of the peer, or if the table is full.
+   */
   #entryFor(nowMs: number, peerId: string, epoch: number): Entry | null {
     const known = this.#entries.get(peerId)
     const isCurrent =
@@ -200,23 +229,24 @@ export class PeerLoads {
   }
 }
 
-/** Whether the snapshot may come from the reporter's previous process. */
+/** Whether a load report may be a late message from before the peer's last restart. */
 function isStraggler(
   nowMs: number,
   entry: Entry | undefined,
   { atWallMs }: LoadSnapshot,
   epoch: number,
 ): boolean {
-  // Both times are by the reporter's clock.
+  // The report's creation time and the peer's start time (`epoch`) are both by the peer's clock.
   if (atWallMs >= epoch) return false
   if (entry?.load.epoch !== epoch) return true
-  // No snapshot travels for so long, so the reporter's clock was set back in either case.
+  // A report that arrives long after the restart, or is dated long before it, cannot be a delayed
+  // message. In both cases the peer's clock was set back, so accept the report.
   const isLongAfter = nowMs - entry.sinceMs >= supersededAfterMs
   const isLongBefore = entry.lastWallMs !== null && epoch - atWallMs >= supersededAfterMs
   return !isLongAfter && !isLongBefore
 }
 
-/** How much longer the snapshot travelled than the fastest one of this reporter. */
+/** Returns how much longer this load report was in transit than the peer's fastest recent one. */
 function latenessMs(nowMs: number, entry: Entry, atWallMs: number): number {
   if (nowMs - entry.offsetSinceMs >= offsetPeriodMs) {
     entry.offsetBeforeMs =

@@ -1,18 +1,18 @@
 /**
- * The typical time of each database's reads on this node, which the load report tells its peers. It
- * runs from the start in the engine to the first rows, without waiting for a slot or for the
- * reader.
+ * Tracks the typical time of each database's reads on this node, which the load report sends to
+ * peers. A read is timed from its start in the engine to its first rows. Time spent waiting for
+ * admission or for the client does not count.
  *
- * It is the geometric mean of recent reads: SQL times span five orders of magnitude, and one report
- * among a hundred look-ups must not make a node look slow.
+ * The typical time is the geometric mean of recent reads. Query times span five orders of
+ * magnitude, and one long analytical query among a hundred look-ups must not make a node look slow.
  */
 import { RecentMap } from '../../../base/core/recent-map.ts'
 
-/** The mean covers this time, and at least this many reads. */
+/** The moving mean of read times covers about the last `ms`, and at least `readsMin` reads. */
 const MEMORY = { ms: 10_000, readsMin: 32 } as const
-/** Reads that must have ended before a typical time is known. */
+/** Number of finished reads that a database needs before its typical read time is reported. */
 const READS_MIN = 10
-/** After this time without a read, the typical time is unknown. */
+/** A database's typical read time is forgotten after this long without a read. */
 const EXPIRY_MS = 300_000
 const SERVICE_MS_MIN = 0.01
 const DATABASES_MAX = 256
@@ -22,14 +22,15 @@ export class ServiceTimes {
     DATABASES_MAX,
   )
 
-  /** Returns null if the time is unknown. */
+  /** Returns the typical time of a read of `database`; null after too few reads or a long pause. */
   typicalMs(nowMs: number, database: string): number | null {
     const { reads = 0, atMs = 0, log = 0 } = this.#databases.get(database) ?? {}
     return reads < READS_MIN || nowMs - atMs > EXPIRY_MS ? null : Math.exp(log)
   }
 
   /**
-   * Returns the expected time of a new query, by database. `queueRatio`: waiting queries per slot.
+   * Returns the expected time of a new query for each database, including its wait in the queue.
+   * `queueRatio` is the number of waiting queries divided by the concurrency limit.
    */
   expected(nowMs: number, queueRatio: number): Readonly<Record<string, number>> {
     const expected: Record<string, number> = {}
@@ -43,8 +44,9 @@ export class ServiceTimes {
   handleRead(nowMs: number, database: string, serviceMs: number): void {
     let times = this.#databases.get(database)
     if (times === undefined) this.#databases.set(database, (times = { reads: 0, atMs: 0, log: 0 }))
-    // A plain mean at first; then weighted by time, so that a busy second does not fill the whole
-    // memory, or by count if reads are rare.
+    // The first reads form a plain mean. Later, a read's weight is the larger of 1/32 and a weight
+    // that grows with the time since the previous read, so the mean follows changes even if reads
+    // are rare.
     const weight = Math.max(
       1 / Math.min(++times.reads, MEMORY.readsMin),
       1 - Math.exp(-Math.max(0, nowMs - times.atMs) / MEMORY.ms),

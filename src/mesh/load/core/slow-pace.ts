@@ -1,14 +1,21 @@
 /**
- * Each node hears the reports of all others, and pings them, so that work grows with the mesh. Most
- * members of a large mesh have no copy, and no query is routed by their figures. They report less
- * often, and are pinged less often, so that a node handles about as much for them at any size.
+ * Limits background traffic in a large mesh. Each node receives the load reports of all others and
+ * pings them, so this work grows with the mesh. But most members of a large mesh have no database
+ * copy, so routing never uses their figures. These members report less often and are pinged less
+ * often, which keeps the work per node about constant.
  */
 
-/** About the number of members that a node probes within one ping interval. */
+/**
+ * The slowdown factor rises by one for each this many members. It is about the number of members
+ * that a node probes within one ping interval.
+ */
 const MEMBERS_PER_STEP = 32
 const SLOWDOWN_MAX = 8
 
-/** The factor by which the intervals of a member without a copy are longer. */
+/**
+ * Returns the factor by which load reports and pings are spaced out for members that have no
+ * database copy, in a mesh of the given size.
+ */
 export function slowdownOf(members: number): number {
   return Math.min(SLOWDOWN_MAX, Math.max(1, Math.ceil(members / MEMBERS_PER_STEP)))
 }

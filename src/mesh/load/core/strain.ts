@@ -1,17 +1,17 @@
 /**
- * The CPU of the last moments. An overload is declared after two seconds, and then lasts. Reads
- * should not wait that long: they leave while the CPU has been over its threshold in each of the
- * last few glances, and return with the first that is not. A peak of half a second fills too few.
- * A strain is neither reported to peers nor logged.
+ * Detects a CPU burst ("strain") faster than the overload check, which needs two seconds. The node
+ * takes quick CPU samples ("glances"). Reads go to peers while each of the last four samples is
+ * above the threshold, and return with the first sample below it. A spike of half a second is too
+ * short to trigger this. Strain is neither reported to peers nor logged.
  */
 
-/** Four glances take 0.7 s. */
+/** Interval between two quick CPU samples. The four samples that detect a burst take 0.7 s. */
 export const GLANCE_MS = 175
 const GLANCES = 4
-/** The node's wait for the CPU is the mean of about this many glances. */
+/** The moving mean of the node's wait for a CPU covers about this many samples. */
 const WAIT_GLANCES = 4
 
-/** A quick reading of the CPU, which covers the time since the previous one. */
+/** A quick sample of CPU usage, which covers the time since the previous sample. */
 export interface Glance {
   readonly cpuPercent: number
   /** The mean time that this thread has waited for a CPU after it woke; null if unknown. */
@@ -20,25 +20,25 @@ export interface Glance {
 
 export class Strain {
   readonly #percents: number[] = []
-  /** The CPU has been at least this high for 0.7 s. */
+  /** The lowest CPU usage among the samples of the last 0.7 s; 0 until there are four samples. */
   leastPercent = 0
   meanPercent = 0
-  /** The most that it has been in that time; null without a glance. */
+  /** The highest CPU usage among the samples of the last 0.7 s; null if there is no sample. */
   peakPercent: number | null = null
-  /** The time that this node waits for a CPU each time that it wakes. */
+  /** Moving mean of the time that the node's thread waits for a CPU each time it wakes up. */
   waitMs = 0
 
   handleGlance({ cpuPercent, waitMs }: Glance): void {
     const percents = this.#percents
     if (percents.push(cpuPercent) > GLANCES) percents.shift()
     this.leastPercent = percents.length < GLANCES ? 0 : Math.min(...percents)
-    // A quota is charged late, so a single glance may lie well above or below 100 %.
+    // The kernel accounts cgroup CPU time late, so one sample may be well above or below 100 %.
     this.meanPercent = Math.min(100, percents.reduce((sum, one) => sum + one) / percents.length)
     this.peakPercent = Math.max(...percents)
     if (waitMs !== null) this.waitMs += (waitMs - this.waitMs) / WAIT_GLANCES
   }
 
-  /** The glances have ended. */
+  /** Forgets all CPU samples. Called when sampling stops or was interrupted. */
   clear(): void {
     this.#percents.length = this.leastPercent = this.meanPercent = this.waitMs = 0
     this.peakPercent = null

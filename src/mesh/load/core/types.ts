@@ -1,36 +1,42 @@
 /** The load report that a node gossips. */
 export interface LoadSnapshot extends LoadReading {
   readonly peerId: string
-  /** Unix ms by the reporter's clock; shows how late the snapshot arrives (peer-loads.ts). */
+  /**
+   * Creation time of the report in Unix ms, by the sender's clock. Receivers use it to estimate the
+   * report's delay (peer-loads.ts).
+   */
   readonly atWallMs: number
-  /** Rises with every change since the reporter's start; orders its reports. */
+  /**
+   * A counter that rises with every change of the sender's load, so that receivers can order
+   * reports. It restarts with the sender.
+   */
   readonly sequence: number
   readonly inFlight: number
   readonly overloaded: boolean
-  /** True if `rdb drill` pins the load. */
+  /** True if the load is simulated by `rdb drill`. */
   readonly drill: boolean
   /** Databases that are ready to answer queries. */
   readonly readyDatabases: readonly string[]
-  /** Lag behind the primary by database; copies with an unknown lag are missing. */
+  /** Replication lag of each database's copy behind its primary. Unknown lags are omitted. */
   readonly lagsMs: Readonly<Record<string, number>>
-  /** Expected time of a query by database, if known. */
+  /** Expected time of a query for each database, if known. */
   readonly serviceTimesMs?: Readonly<Record<string, number>>
-  /** Absent while the reporter has no trusted forecast. */
+  /** The sender's CPU forecast; absent while it has no reliable one. */
   readonly expected?: ReportedForecast
 }
 
 /** A node's mean CPU usage in the next 30 minutes, 0–100, as its forecast gives it. */
 export interface ExpectedLoad {
   readonly cpuPercent: number
-  /** The lower end of the forecast's band. */
+  /** Lower bound of the forecast CPU usage. */
   readonly lowPercent: number
-  /** The upper end of the forecast's band. */
+  /** Upper bound of the forecast CPU usage. */
   readonly highPercent: number
 }
 
-/** An expected load in whole percent, judged by the thresholds of its node. */
+/** A CPU forecast as a node sends it to peers: in whole percent, with an overload flag. */
 export interface ReportedForecast extends ExpectedLoad {
-  /** The node expects to reach its CPU threshold. */
+  /** True if the node's forecast says that it will reach its CPU threshold. */
   readonly overloaded: boolean
 }
 
@@ -38,22 +44,25 @@ export interface LoadThresholds {
   /** Overload begins when CPU or memory reaches its threshold. */
   readonly cpuPercent: number
   readonly memoryPercent: number
-  /** Percentage points below their thresholds that both loads must fall for overload to end. */
+  /** An overload ends only when CPU and memory are this many points below their thresholds. */
   readonly leaveMarginPercent: number
-  /** Time for which both loads must stay below that margin. */
+  /**
+   * How long CPU and memory must stay `leaveMarginPercent` below their thresholds to end an
+   * overload.
+   */
   readonly dwellMs: number
 }
 
-/** Longest drill that a node accepts. */
+/** Maximum duration of a simulated load (`rdb drill`). */
 export const DRILL_MS_MAX = 24 * 3_600_000
 
 export interface ReportedTable {
   readonly name: string
-  /** Null while unknown. */
+  /** A hash by which the table's copies on different nodes are compared; null while unknown. */
   readonly digest: string | null
 }
 
-/** The tables of one copy, as its node reports them. */
+/** The list of tables in a node's copy of a database, as the node gossips it. */
 export interface CopyReport {
   readonly database: string
   readonly tables: readonly ReportedTable[]
@@ -62,8 +71,8 @@ export interface CopyReport {
 }
 
 /**
- * The load of the host and of this process. Reading it may take milliseconds, so the routing path
- * uses the last one.
+ * One measurement of the load of the host and of this process. Measuring may take milliseconds, so
+ * routing uses the latest stored measurement.
  */
 export interface LoadReading {
   /** CPU usage in percent of the host or of the control group's quota, whichever is higher. */
