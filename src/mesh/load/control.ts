@@ -1,4 +1,7 @@
-/** Control methods for the load. Those of `rdb drill` return the load that is then reported. */
+/**
+ * The methods that `rdb` calls to read CPU waits and to start or end a drill (a simulated load).
+ * The drill methods return the load that the node reports afterwards.
+ */
 import { invalid, nullable, within } from '../../base/control/fields.ts'
 import { method } from '../../base/control/methods.ts'
 import { DRILL_MS_MAX } from './core/types.ts'

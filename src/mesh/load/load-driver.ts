@@ -1,4 +1,7 @@
-/** Reads the load of this host once a second, and reports what the load machine decides. */
+/**
+ * Reads this host's load once a second and feeds it to the `LoadMonitor`. Performs the monitor's
+ * effects: gossips load reports, and logs when an overload begins or ends.
+ */
 import type { LoadEffect, LoadMonitor } from './core/load-monitor.ts'
 import { background } from '../../base/background.ts'
 import { GLANCE_MS, type Glance } from './core/strain.ts'
@@ -10,7 +13,10 @@ import type { Log } from '../../base/log.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 
 const readingIntervalMs = 1_000
-/** Glances end 5 s after routing has last asked, so that an idle node takes none. */
+/**
+ * Number of quick CPU samples to take after routing last asked for them (5 s worth), so that an
+ * idle node takes none.
+ */
 const GLANCES_AFTER_ASKING = Math.ceil(5_000 / GLANCE_MS)
 
 export interface LoadDriverDeps {
@@ -19,15 +25,17 @@ export interface LoadDriverDeps {
   readonly clock: Clock
   readonly log: Log
   readonly publish: (snapshot: LoadSnapshot) => void
-  /** Called with the load that datagrams carry from now on. */
+  /** Called with the current short load report, which outgoing datagrams then carry. */
   readonly onDigest: (digest: LoadDigest) => void
   /** Returns the expected time of a new query, by database. */
   readonly serviceTimesMs?: () => Readonly<Record<string, number>>
-  /** Describes for the log how an overload affects the queries of a database, or of all. */
+  /**
+   * Returns the log text that says how an overload affects queries on `database` (null: on all).
+   */
   readonly overloadConsequence?: (database: string | null) => string | null
-  /** Whether the mesh has no other node, so that nobody can take queries of this one. */
+  /** Whether this node is the only member of the mesh, so that no peer can take its queries. */
   readonly isAlone?: () => boolean
-  /** Called once a second. */
+  /** Called with each new load reading, once a second. */
   readonly onReading: (reading: LoadReading) => void
 }
 
@@ -49,7 +57,7 @@ export class LoadDriver {
     })
   }
 
-  /** Null until the first reading succeeds. */
+  /** The latest load reading; null until the first one succeeds. */
   get lastReading(): LoadReading | null {
     return this.#last?.reading ?? null
   }
@@ -58,7 +66,9 @@ export class LoadDriver {
     return this.#last?.atWallMs ?? null
   }
 
-  /** Resolves after the first reading, so that a node never joins with a made-up load. */
+  /**
+   * Starts measuring. Resolves after the first reading, so that the node joins with a real load.
+   */
   async start(): Promise<void> {
     await this.#read()
     this.#armReading()
@@ -104,12 +114,12 @@ export class LoadDriver {
       const effects = monitor.handleReading(nowMs, reading)
       const news =
         serviceTimesMs === undefined ? [] : monitor.handleServiceTimes(nowMs, serviceTimesMs())
-      // One snapshot reports both.
+      // If a load report is already due, it includes the new query times, so do not send a second.
       const isPublished = effects.some(({ kind }) => kind === 'publish')
       this.#perform(isPublished ? effects : [...effects, ...news])
     } catch (error) {
       this.counters.readingFailures++
-      // The last good reading stays. Warn once a minute, not once a second.
+      // Keep using the last good reading. Warn once a minute, not once a second.
       if (this.counters.readingFailures % 60 === 1)
         log.warn({ err: error }, 'reading the load of this host failed')
     }
@@ -127,7 +137,7 @@ export class LoadDriver {
     try {
       glance = probe.glance?.() ?? null
     } catch {
-      // The process is out of file descriptors. The next reading fails too, and reports that.
+      // The process is out of file descriptors. The next full load reading fails too, and logs it.
     }
     const goesOn = this.#glancesLeft-- > 0
     if (glance !== null && goesOn) monitor.strain.handleGlance(glance)

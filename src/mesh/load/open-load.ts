@@ -1,4 +1,4 @@
-/** The plane that measures the load of this host, gossips it, and keeps the loads of the peers. */
+/** Sets up the load feature: measures this host's load, gossips it, and stores the peers' loads. */
 import { openPlane, type Stoppable } from '../../base/closers.ts'
 import { Listeners } from '../../base/listeners.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
@@ -22,55 +22,61 @@ export interface LoadMonitorDeps {
   readonly options: OverloadOptions & {
     readonly databases: ReadonlyArray<{ readonly name: string; readonly thresholds: Thresholds }>
   }
-  /** Thresholds of databases that the program sets, by name. */
+  /** Per-database overload thresholds that an embedding program has set, by database name. */
   readonly plugins: { readonly thresholdsOf: ReadonlyMap<string, Thresholds> }
 }
 
 export interface LoadDeps extends PlaneDeps {
   readonly monitor: LoadMonitor
   readonly membership: Pick<MembershipPlane, 'mesh' | 'members' | 'listeners'>
-  /** Called once a second, after the listeners of the plane. */
+  /** Called with each load reading, once a second, after all `LoadListener`s. */
   readonly onReading: (reading: LoadReading) => void
 }
 
 export interface LoadListener {
-  /** Called once a second. */
+  /** Called with each new load reading of this host, once a second. */
   handleReading?(reading: LoadReading): void
-  /** Called after the load of this host was judged again. */
+  /** Called each time the node has re-evaluated whether it is overloaded. */
   handleJudged?(): void
-  /** A peer's report arrived. `isLatest` is false if a later one has overtaken it. */
+  /**
+   * Called when a peer's load report arrives. `isLatest` is false if a newer one arrived before.
+   */
   handleReport?(report: LoadReport, isLatest: boolean): void
-  /** A report arrived on the connection to this peer, whoever wrote it. */
+  /** Called with the peer that delivered a gossiped load report, which need not be its author. */
   handleHeard?(peerId: string): void
 }
 
-/** Data that later planes add to the load reports of this node, and to its log of overloads. */
+/** Callbacks through which other features add data to this node's load reports and overload log. */
 export interface ReportSources {
-  /** The peers, among the given ones, whose direct path works. */
+  /** Filters `peerIds` to the peers that this node can reach directly. */
   reachable(peerIds: readonly string[]): readonly string[]
   paths(): LoadReport['paths']
   copies(): readonly CopyReport[]
   /** Returns the expected time of a new query, by database. */
   serviceTimesMs(): Readonly<Record<string, number>>
-  /** Describes how an overload affects the queries of a database, or of all. */
+  /**
+   * Returns the log text that says how an overload affects queries on `database` (null: on all).
+   */
   overloadConsequence(database: string | null): string | null
 }
 
 export interface LoadPlane extends Stoppable {
-  /** The load of this host. The forecast is given to its `setExpected`. */
+  /**
+   * Holds the load of this host. The forecast feature passes its result to `monitor.setExpected`.
+   */
   readonly monitor: LoadMonitor
   readonly driver: LoadDriver
   readonly cpuWait: CpuWaitWatch
   /** The loads that peers have reported. */
   readonly peers: PeerLoads
   readonly listeners: Listeners<LoadListener>
-  /** Call it before `start`. */
+  /** Registers callbacks that supply extra data for load reports. Call it before `start`. */
   reportFrom(sources: Partial<ReportSources>): void
-  /** Sends a report now, ahead of its interval. */
+  /** Gossips a load report now, without waiting for the next interval. */
   publish(): void
-  /** Records the load that a datagram or the answer to a query carried. */
+  /** Stores a peer's short load report, which arrived on a datagram or a query response. */
   handleDigest(peerId: string, digest: LoadDigest): void
-  /** Resolves after the first reading. */
+  /** Starts measuring the load. Resolves after the first reading. */
   start(): Promise<void>
   counters(): object
 }
@@ -88,7 +94,7 @@ export async function openLoad(deps: LoadDeps): Promise<LoadPlane> {
       overloadConsequence: () => null,
     }
     const publish = (snapshot: LoadSnapshot): void => {
-      // A connection stays open for a while after its path has broken.
+      // Count only reachable subscribers: a connection stays open for a while after its link broke.
       const recipients = countRecipients(members, sources.reachable(mesh.subscribers('load')))
       const bytes = encodeLoadSnapshot(snapshot, sources.paths(), sources.copies(), recipients)
       mesh.publish('load', bytes).catch((error: unknown) => {
@@ -140,7 +146,8 @@ export async function openLoad(deps: LoadDeps): Promise<LoadPlane> {
 }
 
 /**
- * Call it before the membership opens, so that wrong thresholds do not use up an invitation.
+ * Creates the load monitor and validates its thresholds. Call it before the node joins the mesh, so
+ * that a start with invalid thresholds does not use up an invitation.
  * @throws MeshError ERR_OPTION_INVALID
  */
 export function createLoadMonitor({ peerId, options, plugins }: LoadMonitorDeps): LoadMonitor {
@@ -163,7 +170,8 @@ function followPeers(
 ): Pick<LoadPlane, 'peers' | 'handleDigest'> {
   const { mesh, members } = membership
   const peers = new PeerLoads()
-  // Load sequence numbers restart with the peer, so they are compared within one epoch only.
+  // A peer's sequence numbers restart when it restarts. The epoch, its start time, tells its runs
+  // apart.
   const epochOf = (peerId: string): number =>
     members.member(peerId)?.signed.record.datagramEpoch ?? 0
   const handleDigest = (peerId: string, digest: LoadDigest): void => {

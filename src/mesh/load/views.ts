@@ -3,7 +3,9 @@ export interface LoadView {
   readonly memoryPercent: number
   readonly inFlight: number
   readonly overloaded: boolean
-  /** Present in a node's status while it is still overloaded, but back below its thresholds. */
+  /**
+   * Set while the load is back below the thresholds, but the node is still marked as overloaded.
+   */
   readonly isRecovering?: true
   readonly drill: boolean
 }
