@@ -1,24 +1,28 @@
 export type MeshCounters = ReturnType<typeof createCounters>
 
-/** Counters of one mesh. All but `connections` only grow. */
+/** Creates the counters of the libp2p layer. All except `connections` only ever increase. */
 export function createCounters() {
   return {
-    /** Connections open now, duplicates included. */
+    /**
+     * Number of connections that are open now, including duplicate connections to the same peer.
+     */
     connections: 0,
     connectionsOpened: 0,
     connectionsClosed: 0,
-    /** Connections closed without a goodbye. */
+    /** Number of connections that ended without an orderly close. */
     connectionsBroken: 0,
-    /** Inbound connections whose handshake failed. */
+    /** Number of inbound connections whose handshake failed. */
     handshakesFailed: 0,
-    /** `handshakesFailed` by reason. */
+    /** The failed handshakes, counted by reason. */
     refused: { version: 0, cluster: 0, key: 0, denied: 0, junk: 0 },
     dials: 0,
     dialFailures: 0,
-    /** Dials, inbound connections and gossip messages refused because of `setAllowed`. */
+    /**
+     * Number of dials, inbound connections and gossip messages refused by the `setAllowed` filter.
+     */
     denied: 0,
     gossipPublished: 0,
-    /** Messages that gossipsub refused: too large, or published while it stops. */
+    /** Number of messages that gossipsub refused to publish: too large, or sent during shutdown. */
     gossipPublishFailures: 0,
     gossipReceived: 0,
     gossipIgnored: 0,

@@ -1,14 +1,17 @@
 /**
- * Restores gossip streams that members have lost. gossipsub opens one outbound stream when a peer
- * is announced, and no other while the peer stays connected. A stream that a slow reader had reset
- * leaves the peer out of gossip, without an error. So this announces such a peer again, and then
- * reconnects to it.
+ * Reopens lost gossip streams. gossipsub opens one outbound stream to a peer when it first learns
+ * of the peer, and never opens a second while the connection lasts. If that stream is reset, for
+ * example because the peer read too slowly, the peer silently receives no more gossip. The repair
+ * first announces the peer to gossipsub again. If that fails, it reconnects to the peer.
  */
 import type { Connection } from '@libp2p/interface'
 import type { Clock } from '../../../base/time/clock.ts'
 import { GOSSIP_PROTOCOL_PREFIX } from './gossip.ts'
 
-/** Time between the first two attempts. It doubles with each, as a member may never gossip. */
+/**
+ * Time between the first two attempts to repair a peer's gossip stream. It doubles after each
+ * attempt, because some members may never gossip.
+ */
 const repairBaseMs = 30_000
 const repairMaxMs = 3_600_000
 
@@ -28,7 +31,8 @@ export class GossipRepair {
   }
 
   /**
-   * Checks connected members and forgets the attempts for all others. Call it every few seconds.
+   * Starts a repair for each connected member that has no gossip stream, and forgets peers that are
+   * no longer members. Call it every few seconds.
    */
   check(connected: readonly string[], isMember: (peerId: string) => boolean): void {
     for (const peerId of this.#repairs.keys()) if (!isMember(peerId)) this.#repairs.delete(peerId)

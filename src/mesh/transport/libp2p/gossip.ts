@@ -1,7 +1,7 @@
 /**
- * gossipsub for the two topics of a mesh. Messages are signed by their author's identity key
- * (StrictSign) and carry an `Announcement` (members) or a `LoadSnapshot` (load) of
- * membership.proto.
+ * Configures gossipsub for the mesh's two topics. The topic `members` carries an `Announcement`,
+ * and `load` carries a `LoadSnapshot` (see membership.proto). The author signs each message with
+ * its identity key (StrictSign).
  */
 import { gossipsub, StrictSign, TopicValidatorResult } from '@chainsafe/libp2p-gossipsub'
 import type { GossipSub, GossipSubComponents, Message } from '@chainsafe/libp2p-gossipsub'
@@ -9,11 +9,14 @@ import type { MeshCounters } from './counters.ts'
 import type { PeerAdmission } from './handshake/admission.ts'
 
 export type GossipTopic = 'members' | 'load'
-/** Whether a message is passed on. `keep`: it is valid, but all members have it already. */
+/**
+ * What to do with a received gossip message. Only `accept` forwards it to other peers. `keep` means
+ * that it is valid, but need not be forwarded because all members already have it.
+ */
 export type GossipVerdict = 'accept' | 'keep' | 'ignore' | 'reject'
 /**
- * Judges a message before it is passed on, so it must answer at once. `from` is the PeerId whose
- * signature was verified, and `via` the peer on whose connection the message arrived.
+ * Handles a gossip message and decides whether it is forwarded, so it must be synchronous. `from`
+ * is the message's verified author, and `via` is the peer that delivered it.
  */
 export type GossipHandler = (from: string, bytes: Uint8Array, via: string) => GossipVerdict
 
@@ -28,8 +31,9 @@ export const GOSSIP_PROTOCOL_PREFIX = '/meshsub/'
 
 const mib = 1 << 20
 /**
- * Time between two heartbeats of gossipsub, which by default wake up an idle node each second. They
- * repair lost messages, and so do the digest syncs of the membership.
+ * Interval of gossipsub's heartbeat, which recovers lost messages. The default would wake an idle
+ * node every second. A longer one is safe, because the membership protocol's periodic sync also
+ * recovers lost updates.
  */
 const upkeepMs = 5_000
 
@@ -45,39 +49,43 @@ export function createGossipService(): (components: GossipSubComponents) => Goss
     globalSignaturePolicy: StrictSign,
     fallbackToFloodsub: false,
     doPX: false,
-    // An author sends to all its peers at once, so in a mesh of up to 129 nodes every member has a
-    // message after one hop. Forwarding only makes up for broken connections. With the default of 6
-    // to 12 peers, each node would handle every message about ten times.
+    // Forward each message to only about 3 peers. The author sends it to all its peers directly, so
+    // in a mesh of up to 129 nodes every member has it after one hop, and forwarding only covers
+    // broken connections. With the default of 6 to 12 peers, each node would handle every message
+    // about ten times.
     D: 3,
     Dlo: 2,
     Dhi: 5,
     Dout: 1,
     Dscore: 2,
-    // Piggybacked updates and digest syncs repair what gossip misses, so few peers need IHAVE
-    // announcements. With the defaults that was a fifth of an idle node's work.
+    // Send IHAVE announcements to few peers only: the membership protocol already recovers updates
+    // that gossip misses. With the defaults, IHAVE was a fifth of an idle node's work.
     Dlazy: 2,
     gossipFactor: 0.05,
     heartbeatInterval: upkeepMs,
-    // IDONTWANT saves bandwidth on large messages. For each of these small ones it would wake up
-    // several peers, mostly to cancel a copy that they never meant to send.
+    // Disable IDONTWANT, which only pays off for large messages. For our small messages it would
+    // wake several peers, mostly to cancel a duplicate that they were not going to send.
     idontwantMinDataSize: Infinity,
-    // Each tag would be a write to the peer store, and libp2p's redialling is not used.
+    // Do not tag peers: each tag is a write to the peer store, and we do not use libp2p's
+    // redialling, which the tags control.
     tagMeshPeers: false,
     allowPublishToZeroTopicPeers: true,
     ignoreDuplicatePublishError: true,
     allowedTopics: Object.values(GOSSIP_TOPICS),
-    // Without a cheap message id, each duplicate costs a signature check of 320 µs.
+    // Drop duplicates by a cheap id first. Otherwise each would cost a signature check of 320 µs.
     fastMsgIdFn: fastMessageId,
     scoreParams: {
-      // The default score greylists more than about ten nodes that share an address.
+      // Do not penalise peers that share an IP address. By default, gossipsub greylists them once
+      // there are more than about ten.
       IPColocationFactorWeight: 0,
       decayInterval: upkeepMs,
-      // A restarted node has forgotten its peers' backoffs. By default its grafts then score -160,
-      // and those peers drop its gossip.
+      // Disable the behaviour penalty. A restarted node has forgotten its peers' backoff periods,
+      // so it sends GRAFT too early. By default the peers would score it -160 and drop its gossip.
       behaviourPenaltyWeight: 0,
       behaviourPenaltyDecay: 0.01,
     },
-    // An RPC may hold many messages; the validator checks the size of each.
+    // One gossipsub RPC may hold many messages, so this limit is high. The topic validator limits
+    // the size of each message.
     maxInboundDataLength: 2 * mib,
     maxOutboundBufferSize: 4 * mib,
     maxInboundStreams: 4,
@@ -95,7 +103,10 @@ export function createGossipService(): (components: GossipSubComponents) => Goss
   })
 }
 
-/** Identifies a message before it is verified: the signature covers all other fields. */
+/**
+ * Returns a cheap id by which gossipsub drops duplicates before it verifies their signature. The
+ * payload is left out of the id, because the signature already depends on it.
+ */
 export function fastMessageId(message: {
   readonly from?: Uint8Array
   readonly seqno?: Uint8Array
@@ -109,7 +120,7 @@ export function fastMessageId(message: {
 }
 
 export interface GossipDeps {
-  /** Null for a client, which takes no part in gossip. */
+  /** The gossipsub service; null in client mode, which takes no part in gossip. */
   readonly service: GossipSub | null
   readonly counters: MeshCounters
   readonly admission: PeerAdmission
@@ -140,23 +151,24 @@ export class Gossip {
   }
 
   /**
-   * Sets gossipsub's explicit peers, which get every relayed message. Otherwise a hub would relay
-   * to five of its leaves, and the others have nobody else to hear it from.
+   * Sets gossipsub's explicit peers, to which it forwards every message. A hub lists its leaves
+   * (application nodes that connect only to hubs) here. Otherwise gossipsub would forward to at
+   * most five of them, and the other leaves would miss the message.
    */
   setExplicitPeers(peerIds: readonly string[]): void {
     if (this.#deps.service === null) return
-    // The class has this field in public, but its interface lacks it.
+    // `direct` is a public field of gossipsub's class, but its TypeScript interface omits it.
     const { direct } = this.#deps.service as GossipSub & { readonly direct: Set<string> }
     direct.clear()
     for (const peerId of peerIds) direct.add(peerId)
   }
 
-  /** The peers that get a message directly from `publish`. */
+  /** Returns the connected peers that subscribe to the topic. `publish` sends to each directly. */
   subscribers(topic: GossipTopic): string[] {
     return this.#deps.service?.getSubscribers(GOSSIP_TOPICS[topic]).map(String) ?? []
   }
 
-  /** Resolves when the message is on its way to the subscribers, if there are any. */
+  /** Gossips a message. Resolves once it is being sent, even if the topic has no subscribers. */
   async publish(topic: GossipTopic, bytes: Uint8Array): Promise<void> {
     const { service, counters, bytesMax } = this.#deps
     try {

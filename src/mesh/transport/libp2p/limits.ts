@@ -1,50 +1,61 @@
-/** Bounds and timers of the mesh adapter. `createMesh({ limits })` can override each. */
+/** Limits and timeouts of the libp2p layer. `createMesh({ limits })` can override each of them. */
 export const MESH_LIMITS = Object.freeze({
   /**
-   * Members that this node stays connected to. Each costs 0.2 MB. In a larger mesh gossip is
-   * relayed, so that a node handles each message about four times.
+   * Maximum number of members that this node stays connected to. Each connection costs 0.2 MB. In a
+   * larger mesh, peers forward gossip, so that a node handles each message about four times.
    */
   connectionsMax: 128,
-  /** Connections in both directions, to members and clients; further ones are refused. */
+  /** Maximum number of connections, inbound and outbound, to members and clients together. */
   connectionsTotalMax: 512,
-  /** Inbound connections a second from one host. Raise it where many nodes share an address. */
+  /**
+   * Maximum new inbound connections per second from one host. Raise it if many nodes share an IP
+   * address.
+   */
   inboundPerSecondMax: 200,
-  /** Inbound handshakes in progress, over all hosts. */
+  /** Maximum number of inbound handshakes in progress, from all hosts together. */
   inboundPendingMax: 1_024,
-  /** Inbound handshakes in progress from one host; above it, its oldest silent one is closed. */
+  /**
+   * Maximum number of inbound handshakes in progress from one host. Above this limit, the host's
+   * oldest connection that has sent nothing is closed.
+   */
   inboundPendingPerHostMax: 256,
-  /** Time for an inbound connection to send its first byte. */
+  /** Timeout for an inbound connection to send its first byte. */
   firstByteTimeoutMs: 1_500,
-  /** Time for a handshake, on either side. */
+  /** Timeout for a connection's handshake, inbound or outbound. */
   handshakeTimeoutMs: 5_000,
   /**
-   * Time for a dial, over all IP addresses of a peer; one address gets half of it. The look-up of a
-   * name does not count.
+   * Timeout for dialling a peer, for all its IP addresses together. A single address gets half of
+   * this time. The DNS lookup is not included.
    */
   dialTimeoutMs: 5_000,
-  /** Time to open a stream on an existing connection. */
+  /** Timeout for opening a stream on an existing connection. */
   openTimeoutMs: 5_000,
-  /** Time for a connection to answer after a long silence of its peer; then it is replaced. */
+  /**
+   * When a peer returns after a long silence, its old connection must answer within this time.
+   * Otherwise the connection is replaced.
+   */
   stalledAfterMs: 750,
-  /** Streams that one peer may have open here, over all protocols. */
+  /** Maximum number of inbound streams that one peer may have open, for all protocols together. */
   inboundStreamsMax: 128,
-  /** Time for a ping. */
+  /** Timeout for a ping. */
   pingTimeoutMs: 5_000,
-  /** Silence after which the answering side closes a ping stream. */
+  /** The answering side closes a ping stream after this long without a ping. */
   pingIdleMs: 120_000,
-  /** First wait before a redial; it doubles with each failure. */
+  /** Delay before the first redial of a peer. The delay doubles with each failure. */
   redialBaseMs: 500,
   /** Longest wait before a redial. */
   redialMaxMs: 30_000,
-  /** Time for a peer to answer a goodbye. */
+  /** Timeout for a peer to acknowledge the goodbye message that precedes an orderly disconnect. */
   goodbyeTimeoutMs: 500,
-  /** Time without streams after which a connection to a client or former member is closed. */
+  /** A connection to a client or former member is closed after this long without any stream. */
   idleMs: 300_000,
-  /** Idle time after which a stream is closed once its remote side has ended. */
+  /**
+   * When the remote side has ended a stream, the local side closes it after this much idle time.
+   */
   halfOpenMs: 30_000,
-  /** Size of a gossip message, in both directions. */
+  /** Maximum size of a gossip message, sent or received. */
   gossipBytesMax: 64 * 1024,
-  /** Time for libp2p to stop. */
+  /** Timeout for libp2p to shut down. */
   stopTimeoutMs: 3_000,
 })
 

@@ -1,7 +1,8 @@
 /**
- * Announces this node by multicast DNS, and finds others of its cluster. Nodes answer only to the
- * name of their own service, which stands for a cluster label and a cluster key and reveals no more
- * about them than a handshake does. Anyone on the network sees PeerIds and addresses.
+ * Announces this node on the local network by multicast DNS, and discovers other nodes of its
+ * cluster. The mDNS service name is derived from the cluster's name and key, so only nodes of the
+ * same cluster answer. The service name reveals no more than a handshake does, but anyone on the
+ * network can see PeerIds and addresses.
  */
 import type { ComponentLogger, Logger, PeerDiscovery } from '@libp2p/interface'
 import { mdns } from '@libp2p/mdns'
@@ -11,7 +12,7 @@ import { toError } from '../../../base/errors.ts'
 import { encrypterProtocol } from './handshake/encrypters.ts'
 import { guarded } from '../../../base/background.ts'
 
-/** Time between two queries for other nodes. The first is sent at once. */
+/** Interval between mDNS queries for other nodes. The first query is sent at once. */
 export const DISCOVERY_INTERVAL_MS = 10_000
 
 export interface FoundNode {
@@ -21,11 +22,11 @@ export interface FoundNode {
 }
 
 interface LocalNetworkDeps {
-  /** Empty for a cluster without keys. */
+  /** The cluster keys; empty if the cluster runs without a key. */
   readonly clusterKeys: readonly Uint8Array[]
   readonly cluster: string
   readonly multiaddrs: () => readonly string[]
-  /** Called again with each answer of a node, so about once an interval. */
+  /** Called for each mDNS answer, so it repeats for the same node about every 10 s. */
   readonly onFound: (node: FoundNode) => void
   readonly log: Log
 }
@@ -34,7 +35,9 @@ export interface LocalNetwork {
   stop(): Promise<void>
 }
 
-/** Never rejects: a node works without multicast, and the log says why it finds no peers. */
+/**
+ * Starts mDNS discovery. A multicast failure is only logged, because a node also works without it.
+ */
 export async function openLocalNetwork(deps: LocalNetworkDeps): Promise<LocalNetwork> {
   const { clusterKeys, cluster, multiaddrs, onFound, log } = deps
   const keys = clusterKeys.length === 0 ? [new Uint8Array(0)] : clusterKeys
@@ -66,17 +69,21 @@ export async function openLocalNetwork(deps: LocalNetworkDeps): Promise<LocalNet
   }
 }
 
-/** Returns a name such as `_reedbase-3f9a0c2e._udp.local`. */
+/** Returns the cluster's mDNS service name, such as `_reedbase-3f9a0c2e._udp.local`. */
 function serviceName(key: Uint8Array, cluster: string): string {
   return `_${encrypterProtocol(key, cluster).slice('/noise/'.length)}._udp.local`
 }
 
-/** libp2p's type leaves out the methods that its own components have. */
+/**
+ * Starts or stops the mDNS service. The cast is needed because libp2p's type omits both methods.
+ */
 async function setRunning(service: PeerDiscovery, change: 'start' | 'stop'): Promise<void> {
   await (service as PeerDiscovery & Record<'start' | 'stop', () => Promise<void>>)[change]()
 }
 
-/** Logs only errors, such as a port that another program has bound exclusively. */
+/**
+ * Returns a libp2p logger that passes on only errors, such as an mDNS port that is already in use.
+ */
 function componentLogger(log: Log): ComponentLogger {
   const report = (format: unknown, ...values: unknown[]): void => {
     const error = values.find((value) => value instanceof Error)

@@ -121,7 +121,9 @@ export class Mesh implements PeerStreams {
     })
   }
 
-  /** Registers the protocols of the mesh itself. Only `createMesh` calls it. */
+  /**
+   * Registers the built-in protocols: ping, direct streams and goodbye. Only `createMesh` calls it.
+   */
   async register(): Promise<void> {
     const { options, limits, counters, network } = this.#deps
     network.addEventListener(
@@ -146,32 +148,43 @@ export class Mesh implements PeerStreams {
     })
   }
 
-  /** The TCP port of the listener; 0 before `start()` and for a client. */
+  /** The TCP port that the node listens on; 0 before `start()` and in client mode. */
   get port(): number {
     return this.#port
   }
 
-  /** True if the node listens on every address of its host, and none was named for others. */
+  /**
+   * True if the node listens on a wildcard address and has no explicit address to announce, so that
+   * it announces all addresses of its host.
+   */
   get announcesEveryAddress(): boolean {
     const { announce = [], host, client = false } = this.#deps.options
     return !client && announce.length === 0 && isWildcard(host)
   }
 
-  /** Addresses for other nodes, the most promising first, each with `/p2p/…` at the end. */
+  /**
+   * Returns the addresses at which peers can dial this node, best first, each ending in `/p2p/…`.
+   */
   multiaddrs(): string[] {
     return this.#announced().map((address) =>
       address.includes('/p2p/') ? address : `${address}/p2p/${this.peerId}`,
     )
   }
 
-  /** Puts an address of this host first in `multiaddrs`. Returns false if it is not among them. */
+  /**
+   * Moves `host` to the front of the addresses that this node announces. Returns false if `host` is
+   * not one of those addresses.
+   */
   preferHost(host: string): boolean {
     const [first] = announcedHosts(this.#deps.options.host, hostAddresses(), host)
     if (first === host) this.#preferredHost = host
     return first === host
   }
 
-  /** Listens on the same port of another address. If that fails, the old listener stays. */
+  /**
+   * Moves the listener to a different IP address, with the same port. On failure, the old one
+   * stays.
+   */
   async moveTo(host: string): Promise<void> {
     if (this.#phase !== 'started') throw notRunning()
     const address = tcpMultiaddr(host, this.#port)
@@ -217,7 +230,10 @@ export class Mesh implements PeerStreams {
     this.#connections.start()
   }
 
-  /** Says goodbye and closes everything within `limits.stopTimeoutMs`. The mesh cannot restart. */
+  /**
+   * Tells the peers that this node is disconnecting, and closes all connections within
+   * `limits.stopTimeoutMs`. A stopped mesh cannot be started again.
+   */
   async stop(): Promise<void> {
     const wasStarted = this.#phase === 'started'
     this.#phase = 'stopped'
@@ -251,7 +267,8 @@ export class Mesh implements PeerStreams {
   }
 
   /**
-   * Dials a member although it may be connected, and returns the address at which it answers.
+   * Finds the address at which a member accepts connections, by dialling it even if it is already
+   * connected.
    * @throws MeshError ERR_PEER_UNREACHABLE, ERR_CLUSTER_KEY
    */
   async findListener(peer: PeerAddresses): Promise<HostPort | null> {
@@ -262,14 +279,15 @@ export class Mesh implements PeerStreams {
     return this.#connections.remoteEnds(peerId)
   }
 
-  /** Says goodbye to a peer and closes its connections, if there are any. */
+  /** Closes any connections to a peer, after telling the peer that the disconnect is deliberate. */
   async hangUp(peerId: string): Promise<void> {
     await this.#connections.hangUp(peerId)
   }
 
   /**
-   * Replaces the connections to a member that do not answer at once, and ends their streams. After
-   * a cut, TCP waits about as long again as the cut has lasted before it retransmits.
+   * Checks the connections to a member, and replaces those that do not answer promptly. Their
+   * streams end. This speeds up recovery after a network outage, because TCP's backoff would wait
+   * about as long as the outage lasted before it retransmits.
    * @throws MeshError ERR_PEER_UNREACHABLE, ERR_CLUSTER_KEY; the old connections then stay
    */
   async replaceStalled(peerId: string): Promise<void> {
@@ -277,8 +295,9 @@ export class Mesh implements PeerStreams {
   }
 
   /**
-   * Sets the members to stay connected to. Above `limits.connectionsMax`, every hub chooses a
-   * subset of the hubs by the same rule.
+   * Sets the members that this node stays connected to. If there are more than
+   * `limits.connectionsMax`, the node connects to a subset, which all nodes choose by the same
+   * rule.
    */
   setMembers(members: readonly PeerAddresses[]): void {
     this.#connections.setMembers(members)
@@ -289,7 +308,10 @@ export class Mesh implements PeerStreams {
     return this.#connections.peers
   }
 
-  /** Whether the peer is a member that is dialled only on demand, and not connected. */
+  /**
+   * Whether the peer is a member to which this node keeps no permanent connection, and has none
+   * now.
+   */
   isLeftOut(peerId: string): boolean {
     return this.#connections.isLeftOut(peerId)
   }
@@ -304,7 +326,7 @@ export class Mesh implements PeerStreams {
     await this.#gossip.publish(topic, bytes)
   }
 
-  /** The peers that get a message directly from `publish`. */
+  /** Returns the connected peers that subscribe to the topic. `publish` sends to each directly. */
   subscribers(topic: GossipTopic): string[] {
     return this.#gossip.subscribers(topic)
   }
@@ -314,8 +336,8 @@ export class Mesh implements PeerStreams {
   }
 
   /**
-   * Measures one round trip in milliseconds, finer than 0.01. Concurrent calls for one peer share a
-   * measurement.
+   * Pings a peer and returns the round-trip time in milliseconds, with a resolution below 0.01 ms.
+   * Concurrent calls for the same peer share one ping.
    * @throws MeshError ERR_PEER_UNREACHABLE
    */
   async ping(peerId: string, signal?: AbortSignal): Promise<number> {
@@ -323,15 +345,15 @@ export class Mesh implements PeerStreams {
   }
 
   /**
-   * Makes handshakes use these keys, the one in use first. Existing connections stay until they are
-   * replaced.
+   * Sets the cluster keys for new handshakes, with the active key first. Existing connections stay
+   * open until they are replaced.
    * @throws MeshError ERR_KEYRING_DAMAGED
    */
   setClusterKeys(keys: readonly Uint8Array[]): void {
     this.#connections.setClusterKeys(keys)
   }
 
-  /** The keys that handshakes use, the one in use first. */
+  /** The cluster keys that handshakes use, with the active key first. */
   get clusterKeys(): readonly Uint8Array[] {
     return this.#deps.encrypters.keys
   }
@@ -341,13 +363,17 @@ export class Mesh implements PeerStreams {
     this.#deps.encrypters.setInvitations(invitations)
   }
 
-  /** Whether a connection to the peer uses a key of the ring. Any does if the ring is empty. */
+  /**
+   * Whether a connection to the peer was made with a key that is still in the keyring. If the
+   * keyring is empty, any connection counts.
+   */
   hasCurrentKey(peerId: string): boolean {
     return this.#connections.hasCurrentKey(peerId)
   }
 
   /**
-   * Opens a connection with a current key, unless there is one or no address of the peer is known.
+   * Opens a new connection to the peer with a current cluster key. Does nothing if such a
+   * connection exists, or if no address of the peer is known.
    * @throws MeshError ERR_PEER_UNREACHABLE, ERR_CLUSTER_KEY
    */
   async renew(peerId: string, signal?: AbortSignal): Promise<void> {
@@ -355,14 +381,18 @@ export class Mesh implements PeerStreams {
   }
 
   /**
-   * Sets the check of peers before a dial, after an inbound handshake and for the author of each
-   * gossip message. Cuts connections to peers that it refuses, without a goodbye.
+   * Sets the filter that decides which peers are allowed. It is checked before a dial, after an
+   * inbound handshake, and for the author of each gossip message. Existing connections to peers
+   * that it refuses are aborted.
    */
   setAllowed(isAllowed: (peerId: string) => boolean): void {
     this.#connections.setAllowed(isAllowed)
   }
 
-  /** Sets the hosts whose unfinished handshakes get no warning. */
+  /**
+   * Sets the test for hosts of known members. Their incomplete handshakes are not logged as
+   * warnings.
+   */
   setMemberHosts(isMemberHost: (host: string) => boolean): void {
     this.#deps.admission.isMemberHost = isMemberHost
   }
@@ -381,7 +411,7 @@ export class Mesh implements PeerStreams {
     return await this.#streams.open(peerId, protocol, signal)
   }
 
-  /** Opens a stream on a TCP connection of its own, or on libp2p's where that fails. */
+  /** Opens a stream on a dedicated TLS connection. Falls back to the shared libp2p connection. */
   async openDirect(peerId: string, protocol: string, signal?: AbortSignal): Promise<ByteStream> {
     return await this.#streams.within(peerId, protocol, signal, async (connection, inner) => {
       const direct = await this.direct.open(connection, protocol, inner)
@@ -394,12 +424,18 @@ export class Mesh implements PeerStreams {
     })
   }
 
-  /** Opens a libp2p stream whose bytes count for its databases, like those of a direct stream. */
+  /**
+   * Opens a stream on the shared libp2p connection, and counts its bytes in the per-database
+   * traffic figures, as for a direct TLS stream.
+   */
   async openShared(peerId: string, protocol: string, signal?: AbortSignal): Promise<ByteStream> {
     return this.traffic.watchFallback(await this.open(peerId, protocol, signal), true)
   }
 
-  /** Opens a stream on a TCP connection of its own. @throws MeshError ERR_PEER_UNREACHABLE */
+  /**
+   * Opens a stream on a dedicated TLS connection, with no fallback to libp2p.
+   * @throws MeshError ERR_PEER_UNREACHABLE
+   */
   async openAlone(peerId: string, protocol: string, signal?: AbortSignal): Promise<ByteStream> {
     return await this.#streams.within(peerId, protocol, signal, async (connection, inner) => {
       const direct = await this.direct.open(connection, protocol, inner)
@@ -409,12 +445,12 @@ export class Mesh implements PeerStreams {
     })
   }
 
-  /** Bytes that have arrived on the open libp2p connections to a peer. */
+  /** Returns the bytes received from a peer on the libp2p connections that are open now. */
   receivedBytes(peerId: string): number {
     return this.#connections.receivedBytes(peerId)
   }
 
-  /** Like `receivedBytes`, but includes the direct streams. */
+  /** Returns the bytes received from a peer on both libp2p connections and direct TLS streams. */
   allReceivedBytes(peerId: string): number {
     return this.receivedBytes(peerId) + this.direct.receivedBytes(peerId)
   }

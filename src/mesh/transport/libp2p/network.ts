@@ -1,4 +1,7 @@
-/** Composes libp2p with its bounds. It neither listens nor dials before it is started. */
+/**
+ * Configures the libp2p node: transport, encryption, multiplexer, services and limits. The node
+ * neither listens nor dials until it is started.
+ */
 import { lookup } from 'node:dns/promises'
 import { isIP, type Socket } from 'node:net'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
@@ -38,41 +41,44 @@ export type Network = Libp2p<Services>
 /** Maximum addresses of one peer that a dial tries. */
 export const ADDRESSES_PER_PEER_MAX = 8
 
-/** Keeps firewalls from dropping the connections of clients, which send nothing while idle. */
+/** Keep-alive interval in client mode, so that firewalls do not drop an idle connection. */
 const clientKeepAliveMs = 30_000
 /**
- * Nodes keep their connections alive otherwise (keep-alive.ts). yamux still needs a ping of its own
- * now and then, because it sizes its windows by the round trip.
+ * Interval of yamux's own ping between nodes. It is long, because keep-alive.ts keeps these
+ * connections alive. yamux needs the ping only to size its windows by the round-trip time.
  */
 const nodeKeepAliveMs = 600_000
 
 export interface MeshOptions {
   /** Ed25519 key: the node's identity. */
   readonly privateKey: PrivateKey
-  /** An IP address of this host, or a name that resolves to one. */
+  /** The address to listen on: an IP address of this host, or a name that resolves to one. */
   readonly host: string
-  /** 0 picks a free port. */
+  /** The TCP port to listen on; 0 picks a free port. */
   readonly port: number
-  /** Only dials: no listener, no gossip, no members. Default false. */
+  /** Client mode: only dial out, with no listener, gossip or membership. Default: false. */
   readonly client?: boolean
-  /** 32 bytes each, the one in use first. An empty ring means stock Noise, open to everyone. */
+  /**
+   * The cluster keys, 32 bytes each, with the active key first. Without any key, the node uses
+   * standard Noise, and anyone can connect.
+   */
   readonly clusterKeys: readonly Uint8Array[]
-  /** Label of the cluster. Nodes with another label are refused. Default `reedbase`. */
+  /** Name of the cluster. Nodes with a different cluster name are refused. Default: `reedbase`. */
   readonly cluster?: string
   /** Multiaddrs to announce instead of the listener's. `/tcp/0` stands for the listener's port. */
   readonly announce?: readonly string[]
   readonly log: Log
   readonly clock: Clock
-  /** Randomness for backoff. Default: seeded by the system. */
+  /** Source of random jitter for redial delays. Default: seeded by the system. */
   readonly random?: Random
   readonly limits?: Partial<MeshLimits>
   /** Counts the bytes to and from peers. */
   readonly traffic?: TrafficMeter
-  /** Receives libp2p's own measurements. */
+  /** Creates the collector for libp2p's built-in metrics. */
   readonly metrics?: (() => Metrics) | undefined
 }
 
-/** The objects that the parts of one mesh share. */
+/** The dependencies that all components of the libp2p layer share. */
 export interface MeshDeps {
   readonly options: MeshOptions
   readonly limits: MeshLimits
@@ -85,7 +91,7 @@ export interface MeshDeps {
 export interface NetworkDeps {
   readonly encrypters: EncrypterFactory[]
   readonly admission: PeerAdmission
-  /** Takes over a connection whose first byte starts a TLS handshake. */
+  /** Takes over an inbound socket that starts with a TLS handshake: a direct stream, not libp2p. */
   readonly acceptDirect: (socket: Socket) => Promise<void>
 }
 
@@ -120,8 +126,8 @@ export async function createNetwork(
   })
   const muxer = yamux({
     maxInboundStreams: limits.inboundStreamsMax,
-    // A busy node reads the end of a handshake together with the peer's first streams, which may be
-    // more than the default of 10.
+    // Allow more streams than the default of 10 to arrive before the connection is set up. A busy
+    // node may read the end of the handshake and the peer's first streams in one go.
     maxEarlyStreams: limits.inboundStreamsMax,
     maxOutboundStreams: 1_000,
     keepAliveInterval: isClient ? clientKeepAliveMs : nodeKeepAliveMs,
@@ -141,8 +147,8 @@ export async function createNetwork(
       denyDialPeer: (peerId) => admission.isDenied(peerId.toString()),
       denyInboundEncryptedConnection: (peerId) => admission.isDenied(peerId.toString()),
     },
-    // libp2p's monitor opens a stream per connection every 10 s and drops healthy peers under load.
-    // Membership watches the peers instead.
+    // Disable libp2p's connection monitor: it opens a stream per connection every 10 s, and drops
+    // healthy peers under load. Our membership protocol detects failed peers instead.
     connectionMonitor: { enabled: false },
     connectionManager: {
       maxConnections: limits.connectionsTotalMax,
@@ -156,7 +162,7 @@ export async function createNetwork(
       inboundConnectionThreshold: limits.inboundPerSecondMax,
       maxIncomingPendingConnections: limits.inboundPendingMax,
       reconnectRetries: 0,
-      // Keeps the order in which the addresses are given. The default prefers public ones.
+      // Dial a peer's addresses in the given order. By default, libp2p tries public ones first.
       addressSorter: () => 0,
     },
     ...(process.env['DEBUG'] === undefined ? { logger: silentLogger } : {}),
@@ -171,7 +177,10 @@ export async function createNetwork(
   return network
 }
 
-/** `::` means both IP versions, as for the datagram socket. libp2p binds it for IPv6 alone. */
+/**
+ * Returns the multiaddrs to listen on. `::` should cover IPv4 and IPv6, as it does for our UDP
+ * socket. libp2p binds it for IPv6 only, so `0.0.0.0` is added.
+ */
 function listenAddresses(host: string, port: number): string[] {
   const hosts = host === '::' && port !== 0 ? [host, '0.0.0.0'] : [host]
   return hosts.map((one) => tcpMultiaddr(one, port).toString())

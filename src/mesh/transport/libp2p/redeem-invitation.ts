@@ -11,7 +11,9 @@ import { withIpAddress } from './connections/named-addresses.ts'
 import { systemClock } from '../../../base/time/system-clock.ts'
 import { createJoining, type InvitationRefusal } from './handshake/invitations.ts'
 
-/** Time for one address of the inviting node, connection and exchange included. */
+/**
+ * Timeout for redeeming an invitation at one address of the inviting node, including connecting.
+ */
 export const REDEEM_TIMEOUT_MS = 3_000
 
 const refusalTexts: Readonly<Record<InvitationRefusal, string>> = {
@@ -25,14 +27,15 @@ const refusalTexts: Readonly<Record<InvitationRefusal, string>> = {
 
 interface Joining {
   readonly privateKey: PrivateKey
-  /** Stores the keyring, given in the form of the keys protocol. */
+  /** Stores the keyring that the inviting node sent, which is still in its wire encoding. */
   readonly accept: (keyring: Uint8Array) => Promise<void>
   readonly signal?: AbortSignal
 }
 
 /**
- * Tries the addresses of the invitation one after the other. Returns the one that answered.
- * @throws MeshError ERR_INVITATION, ERR_PEER_UNREACHABLE; what `accept` throws
+ * Fetches the cluster keys from the inviting node, trying each address in the invitation in turn.
+ * Returns the address that answered.
+ * @throws MeshError ERR_INVITATION, ERR_PEER_UNREACHABLE; or any error that `accept` throws
  */
 export async function redeemInvitation(
   { secret, peerId, label, addresses }: InvitationText,
