@@ -1,14 +1,15 @@
 /**
- * A libp2p stream as a `ByteStream`. Four traits of libp2p 3 streams shape this file:
+ * Adapts a libp2p stream to our `ByteStream` interface. It works around four quirks of libp2p 3:
  *
- * 1. `pause()` called while `resume()` delivers is lost, because `resume()` grants window after the
- *    handler returns. So bytes delivered by `resume()` are queued, and `#flow` pauses afterwards.
- * 2. `pause()` before the first frame overwrites the state that must still carry SYN or ACK. So the
- *    transport is paused only when bytes have arrived that nobody wants yet.
- * 3. `onDrain()` works once per stream, and the `drain` event fires before the queue is sent. So
- *    the queue is checked one microtask after the event.
- * 4. A lost connection also causes `close` without an error. So a close is clean only when both
- *    sides were seen to end.
+ * 1. A `pause()` from a handler that runs inside `resume()` is lost, because `resume()` grants more
+ *    window after the handler returns. So bytes delivered by `resume()` are queued, and `#flow`
+ *    pauses afterwards.
+ * 2. A `pause()` before the first frame overwrites the state that must still send SYN or ACK. So
+ *    the stream is paused only after bytes have arrived that no reader wants yet.
+ * 3. `onDrain()` works only once per stream, and the `drain` event fires before the write queue is
+ *    sent. So the queue is checked one microtask after the event.
+ * 4. A lost connection also fires `close` without an error. So a close counts as clean only if both
+ *    sides have ended the stream.
  */
 import type { Stream } from '@libp2p/interface'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
@@ -21,7 +22,7 @@ export interface Libp2pByteStreamDeps {
   readonly stream: Stream
   readonly remotePeerId: string
   readonly clock: Clock
-  /** See `MeshLimits.halfOpenMs`. */
+  /** Idle time after which the stream is closed, once its remote side has ended. */
   readonly halfOpenMs: number
   readonly onReset: () => void
 }
@@ -31,7 +32,7 @@ export class Libp2pByteStream implements ByteStream {
   readonly isAlone = false
   readonly #deps: Libp2pByteStreamDeps
   readonly #stream: Stream
-  /** Bytes that arrived and are not delivered; at most the transport's read buffer. */
+  /** Received bytes that are not yet passed to the reader; limited by libp2p's read buffer. */
   #queue: Uint8Array[] = []
   #bytesHandler: ((bytes: Uint8Array) => void) | null = null
   #closeHandler: ((error: Error | null) => void) | null = null
@@ -85,14 +86,17 @@ export class Libp2pByteStream implements ByteStream {
     if (stream.status !== 'open' && stream.status !== 'closing') this.#handleClose(null)
   }
 
-  /** Queues the bytes by reference, so they must not change. 8 MiB unsent break the stream. */
+  /**
+   * Sends bytes without copying them, so the caller must not modify them afterwards. The stream
+   * fails if more than 8 MiB are waiting to be sent.
+   */
   send(bytes: Uint8Array): boolean {
     if (this.#closed !== null || this.#localEnding) return false
     this.#sentSinceTimer = true
     try {
       return this.#stream.send(bytes)
     } catch (reason) {
-      // libp2p throws on a stream that is going down; the sender learns of it through `onClose`.
+      // libp2p throws if the stream is closing. Abort it, so that `onClose` reports the error.
       this.abort(toError(reason))
       return false
     }
@@ -130,7 +134,7 @@ export class Libp2pByteStream implements ByteStream {
     queueMicrotask(guarded(() => this.#settle()))
   }
 
-  /** Resolves when the end is queued or the stream is gone; `onClose` reports any error. */
+  /** Ends the local side of the stream. Never rejects: `onClose` reports any error. */
   async close(): Promise<void> {
     if (this.#closed !== null || this.#localEnding) return
     this.#localEnding = true
@@ -138,7 +142,7 @@ export class Libp2pByteStream implements ByteStream {
     try {
       await this.#stream.close()
     } catch (reason) {
-      // Mostly the reason of the close event, after which `abort` does nothing.
+      // Usually the close event has already reported this error, and then `abort` does nothing.
       this.abort(toError(reason))
     }
   }
@@ -146,7 +150,7 @@ export class Libp2pByteStream implements ByteStream {
   abort(error: Error): void {
     if (this.#closed !== null) return
     this.#stream.abort(error)
-    // libp2p reports an abort through the close event, unless the stream had ended before.
+    // libp2p fires no close event if the stream had already ended, so report the abort here too.
     this.#handleClose(error)
   }
 
@@ -159,7 +163,10 @@ export class Libp2pByteStream implements ByteStream {
     return this.#bytesHandler !== null && !this.#paused
   }
 
-  /** Delivers queued bytes while someone reads, then pauses or resumes the transport to match. */
+  /**
+   * Passes queued bytes to the reader unless it is paused. Then pauses the libp2p stream if bytes
+   * remain.
+   */
   #flow(): void {
     if (this.#flowing) return
     this.#flowing = true
@@ -185,8 +192,8 @@ export class Libp2pByteStream implements ByteStream {
     try {
       this.#stream.resume()
     } catch (reason) {
-      // The buffered bytes were delivered before the window update failed. Only an open stream
-      // needs that update.
+      // `resume()` delivered the buffered bytes, but failed to send its window update. That only
+      // matters if the stream is still open.
       if (this.#stream.status === 'open') this.abort(toError(reason))
     }
   }
@@ -214,7 +221,9 @@ export class Libp2pByteStream implements ByteStream {
     this.#settle()
   }
 
-  /** Reports the end of the remote side and the close, once each and after the last bytes. */
+  /**
+   * Calls the `onEnd` and `onClose` handlers when they are due: once each, after the last bytes.
+   */
   #settle(): void {
     const isUnread = this.#queue.length > 0 || this.#stream.readBufferLength > 0
     const error = this.#closed?.error ?? null
@@ -234,7 +243,10 @@ export class Libp2pByteStream implements ByteStream {
     }
   }
 
-  /** Ends a stream whose owner does not listen for the remote end, unless the owner still sends. */
+  /**
+   * Starts the timer that closes a half-open stream: the remote side has ended, and there is no
+   * `onEnd` handler to close the local side. The timer restarts while data is still being sent.
+   */
   #armHalfOpen(): void {
     this.#sentSinceTimer = false
     this.#halfOpenTimer = this.#deps.clock.setTimer(this.#deps.halfOpenMs, () => {

@@ -1,8 +1,9 @@
 /**
- * Both sides of `/ipfs/ping/1.0.0`: 32 random bytes are echoed, any number of times on one stream.
- * The stock client opens a stream for each ping and measures whole milliseconds. This one keeps a
- * stream per peer and uses a finer clock, so that it can measure a LAN. Stock servers close a
- * stream after 10 s; the next ping opens another.
+ * Client and server of libp2p's ping protocol, `/ipfs/ping/1.0.0`. The server echoes 32 random
+ * bytes, any number of times on one stream. libp2p's own client opens a stream for each ping and
+ * measures whole milliseconds, which is too coarse for a LAN. Our client keeps one stream per peer
+ * and uses a finer clock. libp2p's own server closes a stream after 10 s, and then our next ping
+ * opens a new one.
  */
 import { randomBytes } from 'node:crypto'
 import { MeshError, toError } from '../../../../base/errors.ts'
@@ -16,7 +17,7 @@ import { unlessAborted } from '../../../../base/unless-aborted.ts'
 
 export const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 const pingBytes = 32
-/** Ping streams that one peer may have open here, as the libp2p ping specification recommends. */
+/** Maximum inbound ping streams per peer, as the libp2p ping specification recommends. */
 export const PING_INBOUND_STREAMS_MAX = 2
 
 export interface PingClientDeps {
@@ -29,7 +30,7 @@ export interface PingClientDeps {
 export class PingClient {
   readonly #deps: PingClientDeps
   readonly #streams = new Map<string, PingStream>()
-  /** The ping in progress by peer, which concurrent callers share. */
+  /** The ping in progress for each peer. Concurrent callers share its result. */
   readonly #rounds = new Map<string, Promise<number>>()
 
   constructor(deps: PingClientDeps) {
@@ -61,7 +62,8 @@ export class PingClient {
     try {
       return await withDeadline({ clock, timeoutMs, timeoutError }, async (signal) => {
         if (this.#streams.get(peerId)?.isReplaced === true) this.#drop(peerId, 'It was replaced.')
-        // The peer may have closed the cached stream, which says nothing about the connection.
+        // Try the cached stream first. If the peer has closed that stream, the connection may still
+        // be fine, so retry on a new stream.
         const rttMs =
           (await this.#streams.get(peerId)?.round()) ??
           (await (await this.#openStream(peerId, signal)).round())
@@ -124,7 +126,10 @@ class PingStream {
     return this.#stream.replaced?.aborted === true
   }
 
-  /** The round-trip time; null when the stream ended first. Rejects when the echo is wrong. */
+  /**
+   * Sends one ping and returns its round-trip time, or null if the stream ends first. Rejects if
+   * the echo has the wrong bytes.
+   */
   async round(): Promise<number | null> {
     if (this.#closed) return null
     const expected = randomBytes(pingBytes)
@@ -159,7 +164,7 @@ class PingStream {
   }
 }
 
-/** The server side: echoes until the client ends the stream or is silent for `idleMs`. */
+/** Serves a ping stream: echoes all bytes until the client ends it or is silent for `idleMs`. */
 export function answerPings(
   stream: ByteStream,
   options: { readonly clock: Clock; readonly idleMs: number; readonly counters: MeshCounters },

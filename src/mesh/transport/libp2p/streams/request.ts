@@ -1,7 +1,8 @@
 /**
- * One request and one response on a stream of its own. Each side sends `length | bytes`, where the
- * length is an unsigned 32-bit big-endian integer, and ends its half of the stream. A stream costs
- * a protocol negotiation, so only rare exchanges use this (sync, keys, goodbye).
+ * Sends one request and receives one response on a new stream. Each side sends `length | bytes`,
+ * where the length is an unsigned 32-bit big-endian integer, and then ends its half of the stream.
+ * Each new stream costs a protocol negotiation, so only rare exchanges use this, such as membership
+ * sync, key changes and goodbyes.
  */
 import { pipe } from 'it-pipe'
 import { MeshError, toError } from '../../../../base/errors.ts'
@@ -28,9 +29,10 @@ export async function* frame(messages: Source): Stage {
 }
 
 /**
- * Yields the one message that the chunks make up. Throws ERR_PROTOCOL for a length above
- * `bytesMax`, for bytes after the message and for an end before it. Chunks are copied, because a
- * chunk of one byte may hold on to a hundred; the buffer at most doubles with what has arrived.
+ * Returns a pipeline stage that assembles one length-prefixed message from chunks. The stage throws
+ * ERR_PROTOCOL if the message is longer than `bytesMax`, is followed by more bytes, or is cut
+ * short. Chunks are copied, because a tiny chunk may keep a much larger buffer alive. The buffer
+ * grows with the bytes received, not with the announced length.
  */
 export function unframe(bytesMax: number, peerId: string): (chunks: Source) => Stage {
   const refuse = (why: string): never => {
@@ -124,7 +126,10 @@ export interface RequestOptions {
 
 export type RequestHandler = (from: string, bytes: Uint8Array) => Promise<Uint8Array> | Uint8Array
 
-/** @throws MeshError ERR_PEER_UNREACHABLE, ERR_PROTOCOL (response too long or not framed) */
+/**
+ * Sends one request on a new stream, and returns the response.
+ * @throws MeshError ERR_PEER_UNREACHABLE, ERR_PROTOCOL (response too long or not framed)
+ */
 export async function sendRequest(
   open: (signal: AbortSignal) => Promise<ByteStream>,
   clock: Clock,
@@ -171,8 +176,8 @@ export interface RequestServer {
 }
 
 /**
- * Answers one request. A message that the protocol does not allow, a failing handler and a slow
- * peer each reset the stream and count as a refused request.
+ * Reads one request from the stream and sends the response. If the request is malformed, the
+ * handler fails or the peer is too slow, the stream is reset and the request counts as refused.
  */
 export function serveRequest(stream: ByteStream, server: RequestServer): void {
   const { requestBytesMax, timeoutMs, clock, counters, handler } = server

@@ -1,6 +1,4 @@
-/**
- * Opens and accepts the libp2p streams of a mesh, within a timeout and a bound for each protocol.
- */
+/** Opens and accepts libp2p streams, with a timeout and a limit on the streams of each protocol. */
 import type { Connection, Stream } from '@libp2p/interface'
 import { MeshError, toError } from '../../../../base/errors.ts'
 import type { ByteStream } from '../../../../base/streams/streams.ts'
@@ -12,7 +10,7 @@ import { type RequestHandler, type RequestOptions, sendRequest, serveRequest } f
 
 /** Maximum streams of one protocol that this node opens on one connection. */
 const STREAMS_PER_PROTOCOL_MAX = 128
-/** Maximum requests of one protocol that one peer may have open here. */
+/** Maximum number of concurrent inbound requests from one peer, for each protocol. */
 const REQUEST_STREAMS_MAX = 8
 
 export interface StreamsDeps extends MeshDeps {
@@ -85,7 +83,7 @@ export class Streams {
     )
   }
 
-  /** Connects to the peer if need be and opens a stream, both within `limits.openTimeoutMs`. */
+  /** Connects to the peer if necessary and calls `open`, both within `limits.openTimeoutMs`. */
   async within<S extends ByteStream>(
     peerId: string,
     protocol: string,
@@ -135,7 +133,9 @@ export class Streams {
     return this.#wrap(stream, connection)
   }
 
-  /** Whether the peer accepts a stream on this connection in time. */
+  /**
+   * Checks that a connection is alive: true if the peer accepts a new stream within the timeout.
+   */
   async isAccepted(connection: Connection, protocol: string, timeoutMs: number): Promise<boolean> {
     const { options } = this.#deps
     const peerId = connection.remotePeer.toString()
