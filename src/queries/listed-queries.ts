@@ -1,7 +1,8 @@
 /**
- * Runs queries and transactions on listed servers. The placement forwards to such a server as to a
- * peer, and this class answers as that peer would. Each server has its own queue, so that one that
- * hangs takes no slot from the others.
+ * Runs queries and transactions on listed servers: the PostgreSQL servers in a `servers=all` URL,
+ * to which this node connects directly. Routing treats such a server like a peer, and this class
+ * answers in place of that peer. Each server has its own admission queue, so that a server that
+ * hangs does not block the others.
  */
 import { notStarted, MeshError } from '../base/errors.ts'
 import type { Databases } from '../databases/databases.ts'
@@ -33,7 +34,10 @@ interface Server {
 
 export class ListedQueries {
   readonly #deps: ListedQueriesDeps
-  /** The servers by database and address. One that is unregistered stays for its transactions. */
+  /**
+   * The state of each listed PostgreSQL server, keyed by database and address. A server that was
+   * unregistered stays in the map so that its open transactions can finish.
+   */
   readonly #servers = new Map<string, Server>()
 
   constructor(deps: ListedQueriesDeps) {
@@ -95,7 +99,8 @@ export class ListedQueries {
       admission,
       engines: new Map([[database, engine]]),
       table: new TransactionTable(this.#deps.transactions),
-      // The work is no load of this host, and the entry node has noted each commit that it sent.
+      // Both callbacks do nothing: work on a remote server is not load of this host, and the code
+      // that forwarded a commit has already recorded the write.
       countRunning: () => undefined,
       onWritten: () => undefined,
     })
@@ -104,7 +109,9 @@ export class ListedQueries {
     return server
   }
 
-  /** Drops the servers of databases that are gone, once they have no work left. */
+  /**
+   * Forgets the servers that their database no longer lists, once their engine is no longer ready.
+   */
   #forgetClosed(): void {
     for (const [key, server] of this.#servers) {
       const { engine } = server

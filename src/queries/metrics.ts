@@ -1,4 +1,4 @@
-/** Metrics that count queries as they end. */
+/** Prometheus metrics that are updated whenever a query ends. */
 import type { Registry } from 'prom-client'
 import {
   type Metrics,
@@ -58,7 +58,7 @@ interface QueryMetricsDeps extends DatabaseLabelsDeps {
   readonly peers: Pick<PeerLabels, 'site'>
 }
 
-/** A query costs one call with a few increments. */
+/** Updates the query metrics. It only increments a few counters per query, so it is cheap. */
 export class QueryMetrics {
   readonly #deps: QueryMetricsDeps
   readonly #databases: DatabaseLabels
@@ -96,7 +96,7 @@ export class QueryMetrics {
     executedBy,
     isDeclined,
   }: QueryRecord): void {
-    // Queries about the mesh itself do not count as its use.
+    // Do not count queries on the built-in database that describes the mesh itself.
     if (name === MESH_DATABASE) return
     const database = this.#databases.label(name, outcome === 'ok')
     this.#outcomes.add(1, database, access, isDeclined ? 'declined' : outcome)

@@ -1,11 +1,12 @@
-/** Finds the database of a request that names none. */
+/** Chooses the database for a request that does not name one. */
 import { MeshError } from '../base/errors.ts'
 import type { QueryHandler } from '../query-protocol/types.ts'
 
 const namesShownMax = 20
 
 /**
- * @param names of the databases of the mesh
+ * Returns the name of the mesh's only database.
+ * @param names the names of all databases in the mesh
  * @throws MeshError ERR_OPTION_INVALID for several databases, ERR_DATABASE_UNKNOWN for none
  */
 export function onlyDatabase(names: readonly string[]): string {
@@ -25,7 +26,7 @@ export function onlyDatabase(names: readonly string[]): string {
   )
 }
 
-/** Completes requests without a database before `handler` sees them. */
+/** Wraps `handler`, so that a request without a database name gets the mesh's only database. */
 export function withOnlyDatabase(
   handler: QueryHandler,
   databaseNames: () => readonly string[],

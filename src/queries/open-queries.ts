@@ -1,4 +1,7 @@
-/** Opens the query plane of a node: routing, the query server and the program's own queries. */
+/**
+ * Sets up a node's query handling: the query service, the query log, the server for clients and
+ * peers, and the queries of an embedding program.
+ */
 import { background } from '../base/background.ts'
 import { openPlane, type Closers, type Stoppable } from '../base/closers.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
@@ -52,7 +55,7 @@ export interface QueriesDeps extends Omit<RoutingDeps, 'options' | 'memberViews'
       readonly queryLog: QueryLogDeps['mode']
       readonly slowQueries: SlowQueriesDeps['limits']
     }
-  /** Strategies and tracing from the program that runs the node. */
+  /** Routing strategies and tracing supplied by the program that embeds the node. */
   readonly plugins: {
     readonly strategies: Readonly<Record<string, StrategyFactory>>
     readonly strategy: string | null
@@ -65,9 +68,12 @@ export interface QueriesDeps extends Omit<RoutingDeps, 'options' | 'memberViews'
   readonly routing: RoutingPlane
   /** Called when a query has ended. */
   readonly onQuery: (query: QueryRecord) => void
-  /** Called for further queries of PostgreSQL clients, which are too many for `onQuery`. */
+  /**
+   * Called with batched totals of PostgreSQL clients' queries, when there are too many queries to
+   * call `onQuery` for each.
+   */
   readonly onQuerySum: (sum: QuerySum) => void
-  /** Called when the plan of a slow query is known. */
+  /** Called when a slow query has been recorded, together with its execution plan. */
   readonly onSlowQuery: (query: SlowQueryView) => void
 }
 
@@ -79,13 +85,15 @@ export interface Queries extends Stoppable {
   readonly queryLog: QueryLog
   readonly slowQueries: SlowQueries
   readonly statementCosts: StatementCosts
-  /** Statements that PostgreSQL clients send to servers. */
+  /**
+   * Records the statements that PostgreSQL clients send through this node to PostgreSQL servers.
+   */
   readonly relayed: RelayedQueries
   readonly balance: ReadBalance
   readonly readShares: ReadShares
-  /** Queries of the program that runs the node. */
+  /** Runs the queries of the program that embeds the node. */
   readonly ownQueries: OwnQueries
-  /** Queries of clients and peers. */
+  /** Accepts query streams from clients and peers. */
   readonly server: QueryServer
   /** Drops the cached results of a database that was replaced or removed. */
   forget(database: string): void
@@ -191,8 +199,9 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
 }
 
 /**
- * Ends the requests that wait at a primary which was taken over and is silent. The mesh declares it
- * failed only later, or never if some members still reach it. One that answers ends them itself.
+ * After a takeover, fails the requests that still wait at the old primary, if it does not answer a
+ * ping. Failure detection would notice only later, or never if other members still reach that node.
+ * An old primary that is reachable fails these requests itself.
  */
 async function leaveReplaced(
   { membership, databases, clock }: QueriesDeps,
@@ -200,7 +209,8 @@ async function leaveReplaced(
   database: string,
   peerId: string,
 ): Promise<void> {
-  // A primary that hands its writes over announces that, and has answered all that it took.
+  // After a planned handover, the old primary no longer claims the role and has answered all its
+  // requests. So act only if the peer still claims to be the primary.
   const isUnaware = (): boolean =>
     databases
       .get(database)
@@ -442,7 +452,8 @@ function peerDeps(
     receivedBytes: (peerId) => membership.mesh.receivedBytes(peerId),
     unansweredBytes: (peerId) => connections.unansweredBytes(peerId),
     routeTo: (peerId) => twoHop.routeTo(peerId),
-    // A peer must not reach a listed server by naming it as the end of a two-hop route.
+    // Report listed PostgreSQL servers as unreachable, so that a peer cannot use this node as a
+    // relay to one of them.
     isReachable: (peerId) => !isListed(peerId) && twoHop.isReachable(peerId),
     forward: async (peerId, request, forwardOptions) => {
       if (isListed(peerId)) return await listed.run(peerId, request, forwardOptions.signal)
@@ -451,13 +462,15 @@ function peerDeps(
       } catch (error) {
         if (error instanceof MeshError && error.code === 'ERR_FORBIDDEN') {
           const to = request.finalPeerId === '' ? peerId : request.finalPeerId
-          // The peer denies the relay, not this node, so take another route.
+          // If the relay node was denied rather than this node, mark only the route through it as
+          // down.
           if (to !== peerId && error.details['peerId'] === peerId)
             twoHop.handleRouteDown(to, peerId)
           else if (request.visited.length === 1) refusals.handleRefusal(to, error)
         }
         if (error instanceof MeshError && error.code === 'ERR_PEER_UNREACHABLE') {
-          // Behind a relay only the route is known to be down, not the relay itself.
+          // If the request went through a relay node, mark only that route as down: the relay
+          // itself may be fine.
           if (request.finalPeerId === '' || request.finalPeerId === peerId)
             twoHop.handlePathDown(peerId)
           else twoHop.handleRouteDown(request.finalPeerId, peerId)

@@ -1,4 +1,4 @@
-/** Options for placing, admitting and caching queries, and for transactions. */
+/** Options for routing, queueing and caching queries, and for transactions. */
 import { HOUR_MS } from '../base/options/core/ranges.ts'
 import { choice, inRange, onOff } from '../base/options/forms.ts'
 import {

@@ -1,6 +1,6 @@
 /**
- * Queries of the program that runs the node. They reach the router without a socket, under the same
- * deadlines as those of clients, and count when the node drains.
+ * Runs the queries of the program that embeds the node. They reach the query handler without a
+ * socket. Like a client's queries, they have deadlines, and a shutdown waits for them.
  */
 import { withClientSpan } from '../client/client-span.ts'
 import { openResult } from '../client/open-result.ts'
@@ -27,17 +27,23 @@ export interface OwnQueriesDeps {
   readonly log: Log
 }
 
-/** Maximum number of the program's concurrent queries. */
+/** Maximum number of concurrent queries from the program that embeds the node. */
 export const OWN_QUERIES_MAX = 10_000
 
-/** One object for all queries, so that each can continue the program's transactions. */
+/**
+ * The caller identity of all the embedding program's queries. It is one shared object, so that any
+ * of these queries can continue a transaction that the program began.
+ */
 const self: StreamRemote = { kind: 'local-client', isShared: true }
 
 export class OwnQueries {
   readonly #deps: OwnQueriesDeps
   readonly #running = new Set<OwnQuery>()
   #isDraining = false
-  /** A statement that a server has accepted may need several queries, also during the drain. */
+  /**
+   * Whether `stream` still accepts queries. It stays true during the first part of a shutdown,
+   * because a statement that the HTTP or PostgreSQL server has accepted may need several queries.
+   */
   #servesSessions = true
   #onIdle: (() => void) | null = null
 
@@ -45,7 +51,7 @@ export class OwnQueries {
     this.#deps = deps
   }
 
-  /** Queries whose result has not ended. */
+  /** Number of queries whose result has not been read to the end. */
   get inFlight(): number {
     return this.#running.size
   }
@@ -55,7 +61,7 @@ export class OwnQueries {
     return await openResult(this.#send(toRequest(sql, options), options.signal))
   }
 
-  /** Answers a prepared request, with its batches undecoded. @throws MeshError */
+  /** Runs a request and returns its result batches without decoding them. @throws MeshError */
   async stream(
     request: QueryRequest,
     signal: AbortSignal,
@@ -70,7 +76,7 @@ export class OwnQueries {
     }
   }
 
-  /** @throws MeshError; what `work` throws */
+  /** Runs `work` in a transaction. @throws MeshError, or any error that `work` throws */
   async transaction<T>(
     database: string | readonly string[],
     work: (transaction: Transaction) => Promise<T>,
@@ -96,7 +102,8 @@ export class OwnQueries {
     const isInside = transaction !== undefined && transaction.step !== 'begin'
     if (!isOpen && !isInside)
       throw notStarted('ERR_NODE_STOPPED', 'the node is stopping, or has stopped')
-    // A local engine gets the parameters without encoding. Refuse what a peer could not get.
+    // Check that the parameters can be encoded. A local run does not need that, but a query must
+    // not succeed locally and fail only when it is forwarded.
     parameters.forEach(encodeValue)
     signal?.throwIfAborted()
     if (this.#running.size >= OWN_QUERIES_MAX)
@@ -113,8 +120,9 @@ export class OwnQueries {
   }
 
   /**
-   * Refuses new queries, gives the running ones up to `boundMs`, and ends the rest.
-   * @param sessions resolves when the servers' clients have finished; `stream` works until then
+   * Shuts down: refuses new queries, gives running ones up to `boundMs`, and then aborts the rest.
+   * @param sessions resolves when the HTTP and PostgreSQL clients have finished; until then,
+   * `stream` still accepts their queries
    */
   async drain(boundMs: number, sessions?: Promise<unknown>): Promise<void> {
     const { clock } = this.#deps
@@ -140,7 +148,7 @@ export class OwnQueries {
   }
 }
 
-/** A running query. */
+/** One running query of the embedding program, which is also the iterator over its result. */
 class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
   readonly #deps: OwnQueriesDeps
   readonly #request: QueryRequest
@@ -148,7 +156,10 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
   readonly #timer: Timer
   readonly #signal: AbortSignal | undefined
   readonly #onEnded: () => void
-  /** Rejects the pending step. One promise for all steps would keep each of them in memory. */
+  /**
+   * Rejects the promise that the caller is awaiting now. It is replaced at each step, because
+   * racing every step against one long-lived promise would keep all steps in memory.
+   */
   #reject: ((error: MeshError) => void) | null = null
   #batches: AsyncIterator<EngineBatch> | null = null
   #write: PendingWrite | null = null
@@ -196,7 +207,7 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
       this.#write?.handleAnswer()
       return { ...response, batches: this, isWrite: this.#write !== null }
     } catch (error) {
-      // Release an answer that comes too late.
+      // If the handler still answers after the query was stopped, release that result.
       answering.then(
         ({ batches }) => {
           this.#release(batches[Symbol.asyncIterator]())
@@ -207,7 +218,7 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
     }
   }
 
-  /** Stops the query. A write goes on until its outcome is known, or for a short time. */
+  /** Stops the query. For a write, first waits briefly to learn whether it committed. */
   stop(error: MeshError): void {
     if (!this.#isEnded && this.#write?.waitsAfter(error) === true) this.#controller.abort(error)
     else this.#halt(error)
@@ -217,7 +228,7 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
     await this.#write?.untilEnded()
   }
 
-  /** Fails the reader at once, without waiting for the engine. */
+  /** Fails the query for its caller at once, without waiting for the engine to stop. */
   #halt(error: MeshError): void {
     if (this.#isEnded) return
     this.#end()
@@ -247,7 +258,8 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
   async return(): Promise<IteratorResult<EngineBatch, undefined>> {
     if (!this.#isEnded) {
       this.#end()
-      // The batches may be a generator, which ignores `return` until it has started.
+      // Also abort the signal: the batches may come from a generator, which skips its clean-up if
+      // `return` is called before it has started.
       this.#controller.abort(
         new MeshError('ERR_QUERY_CANCELLED', 'the reader of the result stopped'),
       )

@@ -1,4 +1,7 @@
-/** Holds queries and new transactions that enter the mesh here while their database is paused. */
+/**
+ * While a database is paused for maintenance, makes new queries and transactions of this node's
+ * clients wait.
+ */
 import { isAllowed } from '../base/core/allowed.ts'
 import type { Clock } from '../base/time/clock.ts'
 import type { Pauses } from '../databases/pauses/pauses.ts'
@@ -7,7 +10,10 @@ import { pausedError } from '../query-protocol/paused.ts'
 import type { QueryContext, QueryHandler, QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
 
-/** The share of its timeout for which a request waits. The refusal must precede the deadline. */
+/**
+ * A request waits for a paused database for at most this share of its timeout, so that the client
+ * gets the "paused" error before its own deadline.
+ */
 const WAIT_RATIO = 0.9
 
 export function withPauses(handler: QueryHandler, pauses: Pauses, clock: Clock): QueryHandler {
@@ -25,7 +31,8 @@ export function withPauses(handler: QueryHandler, pauses: Pauses, clock: Clock):
     const deadlineMs = clock.nowMs() + request.timeoutMs
     await pauses.wait(database, context.signal, WAIT_RATIO * request.timeoutMs)
     context.signal.throwIfAborted()
-    // A request that comes again has its whole timeout to run.
+    // Fail if the database is still paused. Also fail a request with `outwaitsPause`: the client
+    // resends it, and so gets a fresh timeout.
     if (pauses.has(database) || request.outwaitsPause === true) throw pausedError(database)
     const timeoutMs = Math.max(1, Math.floor(deadlineMs - clock.nowMs()))
     return await handle({ ...request, timeoutMs }, context)

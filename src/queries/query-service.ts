@@ -1,6 +1,7 @@
 /**
- * Handles every query that reaches this node, from clients and from peers: relays it, hands it to
- * the transactions, or classifies and places it. Relayed results are passed on undecoded.
+ * The entry point for every query that reaches this node, from a client or a peer. A query for a
+ * third node is relayed, and its result is passed on undecoded. A transaction step goes to
+ * `Transactions`. Any other query is classified as a read or a write, and then routed.
  */
 import { acceptsReplica } from '../engines/postgres/statements/unreplicated.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
@@ -45,19 +46,22 @@ import { Transactions } from './transactions/transactions.ts'
 import type { Discovery } from '../databases/discovery/open-discovery.ts'
 
 export interface QueryServiceDeps extends PlacementDeps, LocalRunDeps {
-  /** The open engines, on which transactions begin. */
+  /** This node's open database engines by database name, for beginning transactions. */
   readonly engines: ReadonlyMap<string, QueryEngine>
-  /** Whether this node has a direct path to a member, for relaying. */
+  /** Whether this node can reach a member directly, and so can relay a query to it. */
   readonly isReachable: (peerId: string) => boolean
   readonly inFlightChanged: (inFlight: number) => void
-  /** Classifies a statement without a local copy: `read` if certain, otherwise `unknown`. */
+  /**
+   * Classifies a statement when this node has no copy of the database. Returns `read` if the
+   * statement certainly only reads, otherwise `unknown`.
+   */
   readonly classifyUnserved: (database: string, sql: string) => Promise<'read' | 'unknown'>
   readonly hotspots: HotspotDriver
   readonly admission: AdmissionDriver
-  /** Needed where databases can be unregistered while the node runs. */
+  /** Counts the work in progress on each engine, so that a database can be unregistered safely. */
   readonly uses?: EngineUses
   readonly lookup?: Discovery['lookup'] | undefined
-  /** Bounds of open transactions. */
+  /** Limits on the number, idle time and lifetime of open transactions. */
   readonly transactions?: Readonly<Partial<TransactionOptions>>
 }
 
@@ -65,12 +69,12 @@ interface Caller {
   readonly placed: PlacedRequest
   readonly rights: ClientRights | null
   readonly client: object | undefined
-  /** Also aborts when a read leaves for another copy. */
+  /** Aborts when the caller cancels, and also when the read is moved to a different copy. */
   readonly signal: AbortSignal
 }
 
 export class QueryService {
-  /** Set when transactions across databases have opened, which is before any request. */
+  /** The handler for cross-database transactions. It is set during start-up, before any request. */
   across: AcrossDatabases | null = null
   readonly #deps: QueryServiceDeps
   readonly #placement: Placement
@@ -92,7 +96,7 @@ export class QueryService {
     })
   }
 
-  /** The placement, for sessions that speak a database's own protocol. */
+  /** The object that routes requests. The PostgreSQL relay uses it to get server connections. */
   get placement(): Placement {
     return this.#placement
   }
@@ -105,7 +109,9 @@ export class QueryService {
     return this.#transactions.counters
   }
 
-  /** `relayed` counts the queries passed on for other nodes, on a two-hop route. */
+  /**
+   * The routing counters. `relayed` counts queries that this node passed between two other nodes.
+   */
   get counters() {
     return {
       ...this.#placement.counters,
@@ -123,7 +129,7 @@ export class QueryService {
   }
 
   /**
-   * Explains where a query would run now. Runs, counts and changes nothing.
+   * Explains where a query would run now, without running it or changing any state.
    * @throws MeshError ERR_SQL, ERR_READ_ONLY, ERR_OPTION_INVALID
    */
   async explain(request: ExplainRequest, signal: AbortSignal): Promise<ExplainView> {
@@ -156,7 +162,8 @@ export class QueryService {
   }
 
   /**
-   * Moves the queries and transactions at a failed peer on, or ends them; `only` one database's.
+   * Fails over or aborts the queries and transactions that wait at a failed peer. If `only` is
+   * given, only those on that database are affected.
    */
   handlePeerDown(peerId: string, only?: string): void {
     this.#placement.dispatch.handlePeerDown(peerId, only)
@@ -185,7 +192,7 @@ export class QueryService {
     const isReadOnlyPeer = this.#deps.permissions?.isReadOnly({ remote, visited }) === true
     const request = isReadOnlyPeer ? { ...asked, isReadOnly: true } : asked
     if (!isEntry) this.#servedForPeers++
-    // The engine holds a transaction to the access that it began with.
+    // Check the client's rights once, at BEGIN. The engine keeps a read-only transaction read-only.
     if (transaction?.step === 'begin' && rights !== null) checkAccess(rights, request.access)
     if (transaction?.scope === 'across')
       return await this.#across().begin(request, transaction.id, { remote, signal, rights })
@@ -200,9 +207,10 @@ export class QueryService {
         this.handleStep(request, transaction, { remote, signal }))
     const engine = this.#engineOf(database)
     const hints = withStrictTables(readHints(sql, request.hints), engine)
-    // Don't trust the sender's classification: the engine that runs the query decides.
+    // Do not trust the sender's claim that a query reads or writes: the local engine decides.
     const found = await this.#classify(engine, request, signal)
-    // The sender may repeat a read elsewhere. A replica refuses the write in any case.
+    // Refuse a write that a peer sent as a read, because the peer may retry a read elsewhere, which
+    // would run the write twice. Only a primary needs this check: a replica refuses any write.
     const isMisjudged = !isEntry && request.access === 'read' && found === 'write'
     if (isMisjudged && engine?.kind === 'postgres' && engine.role === 'primary')
       throw new MeshError('ERR_SQL', 'the statement was sent as a read, but it writes', {
@@ -218,12 +226,13 @@ export class QueryService {
         isInDoubt ? await this.#classifyForRights(engine, request, signal) : found,
       )
     const tables = isEntry ? (engine?.tablesOf?.(sql) ?? []) : []
-    // Part of the reads of a hot table goes to peers.
+    // Count the query for hotspot detection. A share of the reads of a hot table goes to peers.
     const isHot =
       isEntry &&
       this.#deps.hotspots.handleQuery(database, tables) &&
       maySpread(databases.get(database), hints)
-    // The stream of a peer carries the queries of all its clients.
+    // Identify the client only for direct clients: a peer's stream mixes the queries of many
+    // clients.
     const client = isEntry ? context.session : undefined
     const placed: PlacedRequest = {
       request: { ...request, access, priority, ...(access === 'unknown' && { onWrite }) },
@@ -253,13 +262,17 @@ export class QueryService {
         request: { ...placed.request, access: corrected },
       })
     }
-    // A write has taken effect, so it only warns. Without a parser here, the peer has judged.
+    // In strict mode, turn data-file warnings into an error, but only for a read. A write has
+    // already taken effect, and a statement of unknown kind was checked by the peer that ran it.
     if (response.warnings !== undefined && ranAs === 'read')
       await refuseDoubts(response, hints, engine)
     return this.#deps.pricing?.learning(response) ?? response
   }
 
-  /** Whether a statement that looks like a write skips the replicas, which would only refuse it. */
+  /**
+   * Whether an unclassified statement that looks like a write should go straight to the primary,
+   * because a replica would only refuse it.
+   */
   #isForPrimary(request: QueryRequest, hints: RouteHints): boolean {
     if (request.visited.length > 0 || namesPlace(hints) || !mayCommit(request)) return false
     const owner = this.#deps.databases.get(request.database)
@@ -275,7 +288,8 @@ export class QueryService {
   }
 
   /**
-   * Handles a step of a transaction in one database. The caller has checked the client's rights.
+   * Handles a begin, statement, commit or rollback of a single-database transaction. The caller
+   * must have checked the client's rights.
    */
   async handleStep(
     request: QueryRequest,
@@ -296,8 +310,8 @@ export class QueryService {
   }
 
   /**
-   * Finds the access with which a failed query runs once more, because it was taken for something
-   * else. Null if the query must not run again.
+   * Decides whether a query failed only because it was misclassified. Returns `read` or `write` if
+   * it should be retried as such, and null if it must not be retried.
    */
   async #correctedAccess(
     error: unknown,
@@ -306,30 +320,36 @@ export class QueryService {
   ): Promise<'read' | 'write' | null> {
     if (!(error instanceof MeshError)) return null
     const isEntry = request.visited.length === 0
-    // No parser here knew the statement, and a replica found that it writes: ask the primary.
+    // This node could not classify the statement, and a replica refused it as a write. Retry it on
+    // the primary.
     const isRefusedWrite = access === 'unknown' && error.code === 'ERR_NOT_PRIMARY'
-    // A read that the server found to write, as one of a view over a sequence. Only the entry
-    // node may repeat it as a write: others would leave the entry node to take it for a read.
+    // The statement looked like a read, but the server found that it writes, for example through a
+    // view that calls nextval(). A node that got it from a peer as a read must not retry it as a
+    // write, because that peer would still treat it as a read.
     const isMisjudgedRead =
       access !== 'write' &&
       error.details['writes'] === true &&
       (isEntry || request.access === 'write')
     if (isRefusedWrite || isMisjudgedRead) return 'write'
-    // A query that came before this node knew any copy could not be judged, and counted as a write
-    // when its connection broke. A read may run again.
+    // A query that arrived before this node knew any copy could not be classified, so it was
+    // treated as a write when its connection broke. Classify it now: a read may be retried.
     if (!isEntry || access !== 'unknown' || error.code !== 'ERR_QUERY_AMBIGUOUS') return null
     const { classifyUnserved, retryBudget, clock } = this.#deps
     const found = await classifyUnserved(request.database, request.sql)
     return found === 'read' && retryBudget.tryRetry(clock.nowMs()) ? 'read' : null
   }
 
-  /** The entry node judges the answer and fails over, so the relay passes both on as they are. */
+  /**
+   * Passes a query on to a third node for a peer. Results and errors go back unchanged, because the
+   * node that the client asked is responsible for failover.
+   */
   async #relay(to: string, request: QueryRequest, signal: AbortSignal): Promise<QueryResponse> {
     this.#relayed++
     const response = await this.#deps.forward(to, request, { signal })
     return {
       ...response,
-      // The entry node takes this load for the relay's, since the relay sent it.
+      // Replace the load in the result with this node's own, because the receiver attributes that
+      // load to the node that sent it the result.
       trailer: () => {
         const trailer = response.trailer()
         return trailer === null ? null : { ...trailer, load: this.#deps.localLoad() }
@@ -358,7 +378,7 @@ export class QueryService {
     if (engine === undefined && catalogEngine !== undefined && visited.length === 0)
       return await catalogEngine.classify(sql, signal)
     if (engine === undefined) {
-      // A forwarded query is refused here anyway: its sender is wrong about what this node serves.
+      // Do not classify a query that a peer forwarded: this node has no copy, and will refuse it.
       return visited.length > 0 || access === 'write'
         ? access
         : await classifyUnserved(database, sql)
@@ -374,25 +394,30 @@ export class QueryService {
       if (found === 'write' && engine.isReadOnly === true) throw readOnlyError(engine)
       return found
     } catch (error) {
-      // The parser is frozen or damaged, so the copy that gets the statement judges it.
+      // If the local parser hangs or is damaged, let the copy that gets the statement classify it.
       const fault = faultOf(error)
       if (fault !== null && visited.length > 0 && mayLeave && engine.isReady())
         throw fault === 'frozen' ? notStarted('ERR_OVERLOADED', (error as Error).message) : error
       if (fault === 'frozen' || (fault !== null && engine.isReady() && mayGiveUp()))
         return isDescription(sql) ? 'read' : 'unknown'
-      // A DuckDB file that cannot be opened has no parser. Another copy may run the query.
+      // If the local DuckDB file cannot be opened, its engine cannot classify the statement. A
+      // different copy may still run it.
       if (!(error instanceof MeshError) || error.code !== 'ERR_DATABASE_PATH') throw error
       if (engine.isReady()) throw error
       if (visited.length > 0) throw notStarted('ERR_NOT_SERVING', error.message)
       const guessed = access === 'write' ? access : await classifyUnserved(database, sql)
-      // Only the engine knows its macros, so the guess must not hold for a run here.
+      // If the engine has become ready meanwhile, the query may run here, so classify it again:
+      // only the engine knows whether the database's macros write.
       return engine.isReady() ? await engine.classify(sql, signal) : guessed
     } finally {
       uses?.handleEnd(database, 'queries')
     }
   }
 
-  /** A peer would run a write, so a read-only client needs the verdict of a parser on this node. */
+  /**
+   * Classifies a read-only client's statement that the local engine left unclassified. This must be
+   * settled on this node, before the statement is forwarded to a peer that could write.
+   */
   async #classifyForRights(
     engine: QueryEngine,
     request: QueryRequest,
@@ -415,7 +440,8 @@ export class QueryService {
     if (engine === undefined)
       throw notStarted('ERR_NOT_SERVING', `${self.name} does not serve ${database}`)
     if (access === 'unknown') {
-      // A write is placed again as one, which checks the client's rights.
+      // If the statement turns out to write, throw. The caller then checks the client's right to
+      // write, and routes the statement again as a write.
       if ((await this.#classify(engine, request, signal, false)) !== 'read')
         throw misjudgedReadError(database, engine.role)
       const read = { ...request, access: 'read' } as const
@@ -445,8 +471,9 @@ export class QueryService {
       signal,
       position,
       execute: () => {
-        // A bound on staleness excludes shared results: their age is unknown. Whether they have the
-        // session's write is known only if the engine reports the version of its data.
+        // Bypass cached and shared results if the query has a staleness limit, because their age is
+        // unknown. Also bypass them if the query must see its session's last write, unless the
+        // engine reports a data version by which that can be checked.
         const isBound =
           hints.maxStalenessMs !== null || (isAfterWrite(after) && engine.dataVersion === undefined)
         if (sharedReads === undefined || (isRead && isBound)) return start(signal)
@@ -455,7 +482,7 @@ export class QueryService {
           : sharedReads.executeWrite(database, () => start(signal))
       },
       release: () => {
-        // The session's time to read its own write starts at the end of the write.
+        // Record the write again, so that the session's read-your-writes window starts at its end.
         noteWrite()
         if (!isRead) this.#deps.databases.get(database).handleWritten()
         this.#countRunning(-1)
@@ -469,7 +496,11 @@ export class QueryService {
   }
 }
 
-/** @throws MeshError ERR_PROTOCOL if a client sends a step of nodes, or a node one of clients */
+/**
+ * Checks the sender of a cross-database transaction step. Only nodes may begin or prepare a branch,
+ * and only clients may begin the whole transaction.
+ * @throws MeshError ERR_PROTOCOL otherwise
+ */
 function checkScope(
   { step, scope }: TransactionStep,
   { visited }: QueryRequest,
@@ -482,7 +513,10 @@ function checkScope(
     throw notStarted('ERR_PROTOCOL', 'a transaction across databases is not forwarded')
 }
 
-/** A peer asks for clients whose rights are unknown here, so it reads nobody's statements. */
+/**
+ * The rights with which a peer reads this node's monitoring tables. The peer's own client is
+ * unknown here, so the peer may not see the SQL text of anyone's statements.
+ */
 const PEER: ClientRights = { client: 'node', credential: 'peer', databases: 'all', writes: false }
 
 function readerOf(

@@ -1,6 +1,7 @@
 /**
- * `strict` turns the warnings of a result into an error. Every node that handles the query checks
- * the head of the result, so the check also covers results from peers and from the cache.
+ * Implements the hint `strict`, which turns warnings about data files into an error. Every node
+ * that handles the query checks the result's warnings, so the check also covers results from peers
+ * and from the cache.
  */
 import { MeshError, notStarted } from '../base/errors.ts'
 import type { QueryEngine } from '../engines/engine.ts'
@@ -11,12 +12,15 @@ import type { RouteHints } from '../sql/hints.ts'
 import { OLDER_ROWS } from '../query-protocol/core/older-rows.ts'
 import { SCHEMA_CHANGE } from '../query-protocol/core/schema-warning.ts'
 
-/** The kinds of warnings that are no doubts about data files. */
+/** Warnings that are not about data files, and so do not fail a `strict` query. */
 const ACCEPTED_KINDS: readonly string[] = [OLDER_ROWS.kind, NOT_REPLICATED.kind, SCHEMA_CHANGE]
 
 type StrictEngine = Pick<QueryEngine, 'isStrict'> | undefined
 
-/** Makes peers report their warnings, or refuse the query, if the local copy has strict tables. */
+/**
+ * If the local copy may have strict tables, sets the hint `strict` to false when it is unset. With
+ * the hint present, a peer must either report data-file warnings or refuse the query.
+ */
 export function withStrictTables<Hints extends Partial<RouteHints>>(
   hints: Hints,
   engine: StrictEngine,
@@ -26,7 +30,10 @@ export function withStrictTables<Hints extends Partial<RouteHints>>(
     : { ...hints, strict: false }
 }
 
-/** @throws MeshError ERR_TABLE_FILE, after the result is released */
+/**
+ * Fails a result that has a data-file warning, if the query or the affected table is strict.
+ * @throws MeshError ERR_TABLE_FILE, after the result is released
+ */
 export async function refuseDoubts(
   response: QueryResponse,
   { strict }: Partial<RouteHints>,
@@ -42,8 +49,9 @@ export async function refuseDoubts(
 }
 
 /**
- * Nodes that know no warnings refuse the hint `strict` with this fixed text. Returns an error after
- * which the query moves on to another copy, and any other error unchanged.
+ * Recognises the error with which an old node refuses the hint `strict`, and converts it into
+ * ERR_NOT_SERVING, so that the query fails over to a different copy. Returns any other error
+ * unchanged.
  */
 export function explainStrictRefusal(error: unknown, peerName: string): unknown {
   const isRefusal =
