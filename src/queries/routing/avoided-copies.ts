@@ -1,6 +1,7 @@
 /**
- * The copies that reads have left for more than a moment. Each gets one log line when that begins,
- * and one when it ends. The views and the alert show this same list, so they agree with the log.
+ * Tracks the copies that reads are avoiding because they are slow, stalled, damaged or behind. It
+ * logs one line when reads begin to avoid a copy, and one when they return. Status views and the
+ * alert use this same list, so they always agree with the log.
  */
 import type { Log } from '../../base/log.ts'
 import { formatDuration } from '../../base/core/duration-text.ts'
@@ -17,14 +18,19 @@ import type { ReadRecord } from './core/record/read-record.ts'
 import { stallAt } from './directory.ts'
 import type { ReadTimes } from './read-times.ts'
 
-/** A single hiccup keeps reads away for a second, and is no news. */
+/** Reads must avoid a copy for this long before it is logged, so that a brief hiccup is not. */
 export const MOMENT_MS = 1_500
-/** A stall or a lag must have ended for this long. The record has a time of recovery of its own. */
+/** A copy must show no trouble for this long before it is reported as recovered. */
 const SETTLED_MS = 3_000
-/** A shorter lag comes and goes with bursts of writes. */
+/**
+ * Replication lag from which a copy is reported as behind. Shorter lags are normal in write bursts.
+ */
 const BEHIND_MS = 2_000
 const NAMES_MAX = 3
-/** In a flood, a slow copy still gets reads. With this many, they have not left it. */
+/**
+ * A slow copy is not reported as avoided while it still answers at least this many reads, and this
+ * share of all reads, between two checks. That happens under heavy load.
+ */
 const IN_USE = { reads: 5, ratio: 1 / 8 } as const
 
 export interface AvoidedCopiesDeps {
@@ -43,18 +49,23 @@ interface Spell {
   readonly sinceMs: number
   readonly before: Answers
   seenAtMs: number
-  /** A copy that is down is not listed: the log, the views and an alert already report it. */
+  /**
+   * True while the copy is down. It is then left out of the list of avoided copies, because its
+   * failure is already reported elsewhere.
+   */
   isDown: boolean
   hasLoggedDamage: boolean
-  /** Null until the spell is logged. */
+  /**
+   * The entry that status views show for the avoided copy; null until the problem has been logged.
+   */
   shown: AvoidedCopy | null
 }
 
 interface Watch {
   readonly database: Database
-  /** By PeerId. */
+  /** The current period of trouble of each affected copy, by PeerId. */
   readonly spells: Map<string, Spell>
-  /** As of the last review. */
+  /** The number of reads that each copy had answered at the last check. */
   answers: Answers
 }
 
@@ -67,7 +78,10 @@ export class AvoidedCopies {
     this.#deps = deps
   }
 
-  /** `slowHere` counts the databases whose reads avoid the local copy. */
+  /**
+   * `slowHere` is the number of databases whose reads avoid the local copy now, and
+   * `slowHereEntered` counts how often that has begun.
+   */
   get counters(): { readonly slowHereEntered: number; readonly slowHere: number } {
     const here = this.list().filter(({ peerId }) => peerId === this.#deps.selfPeerId)
     return { slowHereEntered: this.#slowHereEntered, slowHere: here.length }
@@ -83,7 +97,9 @@ export class AvoidedCopies {
     return listed(this.#watches.get(database)?.spells.get(peerId))
   }
 
-  /** Call it about once a second. */
+  /**
+   * Checks all copies, and logs those that reads have left or returned to. Call it every second.
+   */
   review(): void {
     const { databases } = this.#deps
     const watches = new Map<Database, Watch>()
@@ -162,7 +178,10 @@ export class AvoidedCopies {
     )
   }
 
-  /** Ends the spell of a copy that shows no trouble now, unless that is only a pause. */
+  /**
+   * Handles a copy that shows no trouble now. Once it has stayed well, removes it from the list of
+   * avoided copies and logs its recovery.
+   */
   #settle({ database, spells }: Watch, peerId: string, spell: Spell, record: ReadRecord): void {
     const { clock, log } = this.#deps
     const { shown, sinceMs, seenAtMs, isDown } = spell
@@ -179,7 +198,10 @@ export class AvoidedCopies {
   }
 }
 
-/** Returns the few copies that have answered most reads between two counts, the busiest first. */
+/**
+ * Returns up to three copies that answered the most reads between `before` and `now`, busiest
+ * first.
+ */
 export function busiestOf(now: Answers, before: Answers, fits: (id: string) => boolean): string[] {
   return [...now]
     .map(([id, count]) => ({ id, reads: count - (before.get(id) ?? 0) }))
@@ -189,7 +211,7 @@ export function busiestOf(now: Answers, before: Answers, fits: (id: string) => b
     .map(({ id }) => id)
 }
 
-/** Returns "a, b and c". */
+/** Joins names into a text such as "a, b and c". */
 export function listOf(names: readonly string[]): string {
   return new Intl.ListFormat('en-GB').format(names)
 }
@@ -215,7 +237,10 @@ function listed(spell: Spell | undefined): AvoidedCopy | null {
   return spell === undefined || spell.isDown ? null : spell.shown
 }
 
-/** A suspicion is not yet a finding, while damage counts until the copy has recovered. */
+/**
+ * Returns why reads avoid a copy, if they do. A mere suspicion of slowness does not count. Damage
+ * counts until the copy has fully recovered.
+ */
 function troubleAt(
   database: Database,
   record: ReadRecord,
@@ -234,7 +259,7 @@ function troubleAt(
   )
 }
 
-/** Says of each copy that the database still has whether it is up. */
+/** Returns all current copies of the database by id, each with whether it is up. */
 function copiesOf(database: Database, selfPeerId: string): Map<string, boolean> {
   const copies = new Map<string, boolean>()
   if (database.local !== null) copies.set(selfPeerId, database.local.ready)

@@ -1,11 +1,13 @@
-/** The wording of an overload by reads that are too cheap to forward (cheap-reads.ts). */
+/**
+ * Builds the warnings for a host that is overloaded by reads too cheap to forward (cheap-reads.ts).
+ */
 import { formatDuration } from '../../base/core/duration-text.ts'
 import type { CheapOverloadView } from './views.ts'
 
 export const SERVERS_ALL_ADVICE =
   'Connect the application to a node on its own host, with servers=all'
 
-/** Returns a sentence without its capital and its full stop. */
+/** Describes an overload by short reads, as a clause without a capital letter or a full stop. */
 export function cheapOverloadText(overload: CheapOverloadView): string {
   const { databases, readsPerSecond, endedAgoMs } = overload
   const others = databases.length > 1 ? ` and ${databases.length - 1} more` : ''
@@ -15,7 +17,7 @@ export function cheapOverloadText(overload: CheapOverloadView): string {
     : `${reads} overloaded this host until ${formatDuration(endedAgoMs)} ago, and forwarding them would have cost it more than answering them`
 }
 
-/** The command names the first of the databases. */
+/** Returns the advice to use `servers=all`, with an example command for the first database. */
 export function serversAllRemedy([database]: readonly string[]): string {
   return `${SERVERS_ALL_ADVICE}: rdb start --seed … --db '${database}=postgres://USER@HOST1,HOST2/${database}?servers=all'`
 }

@@ -1,11 +1,11 @@
 /**
- * Watches the reads that stay at a busy local copy because forwarding them would cost its host more
- * (the stay reason `cheap`). If these reads are what overloads the host, the node cannot help, and
- * says so. The log, the status, the health check and `rdb doctor` all show this one finding.
+ * Detects when the host is overloaded by reads so cheap that forwarding them would cost more CPU
+ * than answering them. Routing cannot relieve such an overload, so the node tells the operator. The
+ * log, the status, the health check and `rdb doctor` all show this finding.
  *
- * The reads count as the cause if they take a large share of the host's cores, both at the server
- * and in this node. Each measure alone would mislead: a busy neighbour stretches the time at the
- * server, and writes keep the node busy too.
+ * Cheap reads count as the cause only if they use a large share of the host's cores both in the
+ * database server and in this node. Either measure alone would mislead: other programs can lengthen
+ * the time in the server, and writes also keep the node busy.
  */
 import type { Log } from '../../base/log.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -17,11 +17,17 @@ import type { ReadTotals } from './read-shares.ts'
 import type { CheapOverloadView, CheapReadsView } from './views.ts'
 
 const CAUSE_RATIO = 1 / 4
-/** A node passes reads on in one thread, so on a large host this much shows that it is busy. */
+/**
+ * If cheap reads cost the node's process this many cores, the node counts as busy even on a large
+ * host, because it relays all reads in one thread.
+ */
 const BUSY_NODE_CORES = 0.5
-/** The cause must show in this many reviews in a row, since a burst needs no remedy. */
+/**
+ * Number of consecutive checks that must find cheap reads overloading the host before the node
+ * warns, so that a short burst is ignored.
+ */
 const REVIEWS_MIN = 3
-/** `rdb doctor` often runs after the event. */
+/** How long a past overload by cheap reads is still reported, as `rdb doctor` often runs later. */
 const REMEMBERED_MS = 300_000
 
 export interface CheapReadsDeps {
@@ -29,7 +35,9 @@ export interface CheapReadsDeps {
   readonly monitor: Pick<LoadMonitor, 'cores' | 'cpuPercent' | 'drill' | 'loadFor'>
   /** Returns the usual time of a short read of the database, without a queue. */
   readonly readMsOf: (database: string) => number
-  /** Whether another copy is healthy and has room, so that the remedy would help. */
+  /**
+   * Whether a different copy is healthy and not overloaded, so that sending reads there would help.
+   */
   readonly hasRoomElsewhere: (database: string) => boolean
   readonly clock: Pick<Clock, 'nowMs'>
   readonly log: Log
@@ -38,11 +46,11 @@ export interface CheapReadsDeps {
 interface Counts {
   readonly all: number
   readonly cheap: number
-  /** The time of the last review at which `cheap` had risen. */
+  /** Time of the last check at which the count of cheap reads had increased. */
   readonly cheapAtMs: number
 }
 
-/** Reads a second. */
+/** The reads per second of one database: all reads, and those too cheap to forward. */
 interface Rate extends Pick<Counts, 'all' | 'cheap'> {
   readonly database: string
 }
@@ -61,11 +69,14 @@ export class CheapReads {
     this.#reviewedMs = deps.clock.nowMs()
   }
 
-  /** Returns null if no read has stayed lately, and no such overload is remembered. */
+  /**
+   * Returns the status of reads that are too cheap to forward. Returns null if there were none
+   * recently, and they caused no overload in the last five minutes.
+   */
   view(): CheapReadsView | null {
     const { monitor, clock } = this.#deps
     const nowMs = clock.nowMs()
-    // A drill moves all reads.
+    // List no database during a drill (a simulated overload), because then even cheap reads move.
     const databases = [...this.#counts]
       .filter(([, { cheapAtMs }]) => !monitor.drill && nowMs - cheapAtMs < SETTLED_MS)
       .map(([database]) => database)
@@ -76,7 +87,7 @@ export class CheapReads {
     return { databases, overload: { ...this.#spell.cause, endedAgoMs } }
   }
 
-  /** Call it with each reading of the load, about once a second. */
+  /** Checks whether cheap reads are overloading the host. Call it with each load reading. */
   review({ processCpuPercent }: Pick<LoadReading, 'processCpuPercent'>): void {
     const { clock, log } = this.#deps
     const nowMs = clock.nowMs()
@@ -94,7 +105,7 @@ export class CheapReads {
     }
   }
 
-  /** Returns the reads a second since the last review, for each database. */
+  /** Returns each database's reads per second since the last call. */
   #takeRates(nowMs: number): Rate[] {
     const seconds = Math.max(1, nowMs - this.#reviewedMs) / 1_000
     const before = this.#counts
@@ -109,7 +120,10 @@ export class CheapReads {
     })
   }
 
-  /** Returns null unless the CPU is overloaded, and by cheap reads rather than by other work. */
+  /**
+   * Returns the databases and the rate of the cheap reads that overload the CPU. Returns null if
+   * the CPU is not overloaded, or if other work is the cause.
+   */
   #causeAmong(rates: readonly Rate[], nodeCores: number): Cause | null {
     const { monitor, readMsOf, hasRoomElsewhere } = this.#deps
     const counted = rates.filter(({ database, cheap }) => {

@@ -1,4 +1,4 @@
-/** Control methods of `rdb db:nodes`, `rdb db:latency` and `rdb db:explain-route`. */
+/** The node's methods behind `rdb db:nodes`, `rdb db:latency` and `rdb db:explain-route`. */
 import { invalid, oneOf, text, within } from '../../base/control/fields.ts'
 import { method } from '../../base/control/methods.ts'
 import { databaseName } from '../../databases/control.ts'
@@ -11,7 +11,7 @@ import type { CopyWatch } from '../../databases/replication/watch/open-watch.ts'
 import type { NodesView } from '../../databases/views.ts'
 import type { StatementCosts } from '../log/statement-costs.ts'
 
-/** A query takes the same number of parameters. */
+/** Maximum number of parameters of a query to explain; the same limit as for running a query. */
 const parametersMax = 65_535
 
 export interface Deps {
@@ -45,7 +45,7 @@ export const routingMethods = {
     ({ latency, servedNodes }: Deps, { database, hours }) =>
       latency.service.view(servedNodes(database), hours),
   ),
-  /** `hints` and `parameters` are encoded as in the request of a query. */
+  /** Explains a query's route. `hints` and `parameters` are encoded as in a query request. */
   explain: method(
     {
       database: databaseName,

@@ -1,20 +1,26 @@
-/** The routing strategy of each database. Every database has its own cursors. */
+/**
+ * Holds the routing strategy of each database. Each database gets its own instance, so that state
+ * such as a round-robin position is not shared.
+ */
 import { LruMap } from '../../base/core/lru-map.ts'
 import { type StrategyFactory, StrategySet } from './core/strategies/registry.ts'
 import type { RoutingStrategy } from './core/strategies/strategy.ts'
 import type { Random } from '../../base/core/random.ts'
 
 export interface DatabaseStrategiesDeps {
-  /** Name of the strategy for all other databases. */
+  /** Name of the default strategy, for databases that have none of their own. */
   readonly standard: string
-  /** Names of strategies, by database. */
+  /** The strategy names of the databases that have their own, by database name. */
   readonly ofDatabase: ReadonlyMap<string, string>
-  /** Strategies of the program that runs the node, by name. */
+  /** Custom strategies supplied by the program that embeds the node, by name. */
   readonly custom?: Readonly<Record<string, StrategyFactory>>
   readonly random: Random
 }
 
-/** Databases with cursors. Bounded, because queries may name databases that do not exist. */
+/**
+ * Maximum number of databases whose strategy state is kept. Without a limit, queries that name
+ * non-existent databases could fill the memory.
+ */
 const DATABASES_MAX = 256
 
 interface Choice {
@@ -45,13 +51,13 @@ export class DatabaseStrategies {
     return choice
   }
 
-  /** Name of the strategy for the database. */
+  /** Returns the name of the routing strategy that the database uses. */
   nameOf(database: string): string {
     return this.#ofDatabase.get(database) ?? this.#standard
   }
 
   /**
-   * Sets the strategy for the next queries. Null restores the standard strategy.
+   * Sets a database's routing strategy for future queries. Null restores the default strategy.
    * @throws MeshError ERR_OPTION_INVALID for a strategy that does not exist; nothing changes then
    */
   set(database: string, name: string | null): void {
@@ -64,7 +70,7 @@ export class DatabaseStrategies {
   }
 
   /**
-   * Sets the strategy for the next queries of all databases without their own.
+   * Sets the default routing strategy, used by all databases that have none of their own.
    * @throws MeshError ERR_OPTION_INVALID for an unknown strategy; nothing changes then
    */
   setStandard(name: string): void {

@@ -1,6 +1,7 @@
 /**
- * The router's view of this node and of every peer that serves a database: the copy as its owner
- * knows it, the route to it, the load, and the experience from earlier queries.
+ * Builds the router's view of the local node and of every peer that serves a database. A view
+ * combines the state of the copy, the network latency, the reported load, and the results of this
+ * node's earlier queries.
  */
 import type { Clock } from '../../base/time/clock.ts'
 import type { RemoteCopy } from '../../databases/copies/remote-copies.ts'
@@ -29,10 +30,10 @@ export interface PeerDirectoryDeps {
     AdmissionDriver,
     'running' | 'waitingTotal' | 'limit' | 'queueRatio' | 'services'
   >
-  /** Queries sent from here to a peer that have not finished. */
+  /** Returns the number of unfinished queries that this node has sent to a peer. */
   readonly inFlightTo: (peerId: string) => number
   readonly feedback: (peerId: string, nowMs: number) => PeerFeedback | null
-  /** Null when queries go directly. */
+  /** Returns the route to a peer through a relay node; null if queries go to the peer directly. */
   readonly routeTo: (peerId: string) => TwoHopRoute | null
   readonly refusals: Pick<PeerRefusals, 'of'>
   readonly troubleAt?: ReadTimes['troubleAt']
@@ -40,11 +41,15 @@ export interface PeerDirectoryDeps {
 }
 
 /**
- * A server's round trip is that of a query, so that shorter ones say nothing about its distance.
+ * Lower bound for the latency of a directly connected PostgreSQL server. Its round trip is measured
+ * with a query, so differences below 1 ms say nothing about network distance.
  */
 const ROUND_TRIP_MS_MIN = 1
 
-/** The host of a listed server without a peer beside it. No report is due, so none is late. */
+/**
+ * Default host figures for a PostgreSQL server that has no node on its host. `loadAgeMs` is 0, so
+ * that the missing load report does not count as stale.
+ */
 const UNKNOWN_HOST = {
   site: { datacenter: '', rack: '' },
   capacity: 1,
@@ -55,14 +60,17 @@ const UNKNOWN_HOST = {
   loadAgeMs: 0,
 } as const satisfies Partial<PeerView>
 
-/** Returns why a copy takes no read at all, as its node or the watch for silence has found. */
+/**
+ * Returns why a copy cannot take any read now, for example because it hangs or its settings differ
+ * from the primary's. Returns undefined if it can take reads.
+ */
 export function stallAt(owner: Database, peerId: string): Trouble | undefined {
   const code = owner.reads.silence.isSilent(peerId) ? 'frozen' : owner.engineAt(peerId)?.stall?.()
   return code ? { code } : settingsTrouble(owner.kindAt(peerId).otherSettings)
 }
 
 export class PeerDirectory {
-  /** True with the option `forecast=on`. */
+  /** Whether routing takes load forecasts into account (the option `forecast=on`). */
   usesForecasts = false
   readonly #deps: PeerDirectoryDeps
 
@@ -70,7 +78,10 @@ export class PeerDirectory {
     this.#deps = deps
   }
 
-  /** `isForwarded`: a peer sent the query, which may then queue before it is refused. */
+  /**
+   * Returns the router's view of the local node for one database. `isForwarded` is true for a query
+   * from a peer. For such a query, a short queue does not yet count as overload.
+   */
   localView(database: string, isForwarded = false): LocalView {
     const { membership, monitor, databases, admission, clock } = this.#deps
     const nowMs = clock.nowMs()
@@ -93,7 +104,8 @@ export class PeerDirectory {
       ready: local?.ready ?? false,
       listsServers: owner.listed.length > 0,
       draining: selfState === 'left',
-      // No other node has a private database, and its queries do not queue.
+      // A private database, such as the node's monitoring tables, never counts as overloaded: no
+      // other node has it, and its queries bypass the queue.
       overloaded: local?.isPrivate !== true && (load.overloaded || isQueueing),
       isInDrill: monitor.drill,
       overloadReason:
@@ -125,7 +137,7 @@ export class PeerDirectory {
           ? monitor.expectedOverload(load.thresholds)
           : null,
       serviceMs: admission.services.typicalMs(nowMs, database),
-      // The node that has forwarded a query keeps a record of its own.
+      // For a peer's query, report only a stall: that peer tracks slow copies itself.
       trouble: isForwarded ? stallAt(owner, peerId) : this.#troubleAt(owner, peerId, nowMs),
     }
   }
@@ -135,7 +147,11 @@ export class PeerDirectory {
     return stallAt(owner, peerId) ?? this.#deps.troubleAt?.(owner, peerId, nowMs)
   }
 
-  /** A listed server replaces the peers beside it, unless the request `needsNode`. */
+  /**
+   * Returns the router's view of every remote copy of a database. If this node connects to a
+   * PostgreSQL server directly, that server replaces the peer on its host, unless the request must
+   * go through a node (`needsNode`).
+   */
   peerViews(database: string, needsNode = false): PeerView[] {
     const { databases, clock } = this.#deps
     const owner = databases.get(database)
@@ -152,7 +168,10 @@ export class PeerDirectory {
     })
   }
 
-  /** The server itself says whether it is up. The peer beside it adds its host's load and place. */
+  /**
+   * Builds the router's view of a directly connected PostgreSQL server. Its role and readiness come
+   * from the server. Load and location come from the peer on the same host, if there is one.
+   */
   #listedView(
     server: ListedServer,
     copies: readonly RemoteCopy[],
@@ -178,7 +197,8 @@ export class PeerDirectory {
       ...(isFar && { statusReason: null }),
       latencyMs:
         engine.roundTripMs === null ? null : Math.max(ROUND_TRIP_MS_MIN, engine.roundTripMs),
-      // The primary also has the writes, so an equally near replica comes first.
+      // Count one extra query for the primary, which also handles writes, so that a replica wins a
+      // tie.
       inFlightThere: host.inFlightThere + Number(role === 'primary'),
       feedback: feedback(address, nowMs),
       refusal: null,

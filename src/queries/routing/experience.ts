@@ -1,6 +1,6 @@
 /**
- * What this node learns about peers from its own queries: response times, slow start, outliers, and
- * which sessions and tables belong where.
+ * Tracks what this node learns about peers from the queries it sends them: response times, the slow
+ * start of new peers, ejection of faulty peers, and which peer each session or table last used.
  */
 import { SessionAffinity } from './core/affinity.ts'
 import { background } from '../../base/background.ts'
@@ -20,11 +20,11 @@ import type { RoutingMachineOptions } from './options.ts'
 export interface PeerExperienceDeps {
   readonly nameOf: (peerId: string) => string
   readonly publish: (event: RoutingEventView) => void
-  /** Queries in flight at the peer, as it last reported; null when it never has. */
+  /** Returns the number of in-flight queries that the peer last reported; null without a report. */
   readonly inFlightAt: (peerId: string) => number | null
-  /** Null while unmeasured. */
+  /** Returns the round-trip time to the peer; null if it has not been measured yet. */
   readonly roundTripMs: (peerId: string) => number | null
-  /** Returns the round trip; rejects when there is no answer. */
+  /** Pings the peer and returns the round-trip time in ms. Rejects if the peer does not answer. */
   readonly ping: (peerId: string) => Promise<number>
   readonly options?: Partial<Pick<RoutingMachineOptions, 'affinity' | 'feedback' | 'outliers'>>
   readonly clock: Clock
@@ -63,7 +63,7 @@ export class PeerExperience {
     return this.#feedback.feedback(nowMs, peerId)
   }
 
-  /** A member that is up serves these databases. `isNew`: it has just joined. */
+  /** Records which databases a live member serves. `isNew` is true if it has just joined. */
   handleServing(peerId: string, databases: readonly string[], isNew: boolean): void {
     const nowMs = this.#deps.clock.nowMs()
     if (isNew) this.#feedback.handleAppeared(nowMs, peerId)
@@ -78,7 +78,9 @@ export class PeerExperience {
     this.#perform(nowMs, this.#outliers.remove(nowMs, peerId))
   }
 
-  /** Probes a few candidates for strategies that need it. The query does not wait for them. */
+  /**
+   * Starts background probes of a few candidate peers, for strategies that rank by probe results.
+   */
   requestProbes(candidates: ReadonlyArray<{ readonly peerId: string }>): void {
     for (const { peerId } of this.#feedback.requestProbes(this.#deps.clock.nowMs(), candidates))
       background(this.#probe(peerId))
@@ -95,8 +97,8 @@ export class PeerExperience {
   ): void {
     const nowMs = this.#deps.clock.nowMs()
     this.#feedback.handleOutcome(nowMs, peerId, { outcome, durationMs: firstRowMs })
-    // An answer is as good as a probe: it brings the peer's load, and shows how long a query takes
-    // there once the round trip is subtracted.
+    // Treat a query response as a probe result: it carries the peer's load, and its time minus the
+    // network round trip shows how long a query takes there.
     const inFlight = outcome === 'answered' ? this.#deps.inFlightAt(peerId) : null
     if (inFlight !== null)
       this.#feedback.handleProbe(nowMs, peerId, {
@@ -109,7 +111,7 @@ export class PeerExperience {
     )
   }
 
-  /** A busy event loop here makes every peer look slower. */
+  /** Records a delay of the local event loop, so that the delay is not mistaken for slow peers. */
   handleLoopDelay(delayMs: number): void {
     this.#feedback.handleLoopDelay(this.#deps.clock.nowMs(), delayMs)
   }
@@ -119,7 +121,7 @@ export class PeerExperience {
     this.#probeTimer.stop()
   }
 
-  /** A ping is enough: it shows that the load in the last datagram still holds. */
+  /** Probes a peer with a ping. If the peer answers, its last reported load is taken as current. */
   async #probe(peerId: string): Promise<void> {
     const { ping, inFlightAt, clock, log } = this.#deps
     try {

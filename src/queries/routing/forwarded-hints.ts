@@ -1,20 +1,20 @@
-/** The hints of a query, as they are forwarded to another node. */
+/** Rewrites a query's routing hints before the query is forwarded to a peer. */
 import type { RouteHints } from '../../sql/hints.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { findHintComments } from '../../sql/hint-comments.ts'
 
 /**
- * Returns a request for another node with its hints beside the statement, and without labels,
- * consistency and the hints on prices: nodes of released versions refuse these, and this node has
- * applied them. They refuse `strict` too, which keeps a strict read from them; a write has no use
- * for it.
+ * Returns the request to send to a peer. Hints move from SQL comments into the request's `hints`
+ * field. The label, consistency and price hints are removed, because this node has already applied
+ * them and older nodes reject them. `strict` is kept except on writes: older nodes reject it too,
+ * which correctly keeps strict reads away from them.
  */
 export function forPeer(request: QueryRequest, hints: RouteHints): QueryRequest {
   const { labels, consistency, strict, withinMs, cheapest } = hints
   if ((labels ?? consistency ?? strict ?? withinMs ?? cheapest) === undefined) return request
   let { sql } = request
-  // Turn hint comments into ordinary ones of the same length, so that positions in errors stay
-  // true.
+  // Turn hint comments into ordinary comments of the same length, so that character positions in
+  // error messages stay correct.
   for (const at of findHintComments(sql).starts)
     sql = `${sql.slice(0, at + 2)} ${sql.slice(at + 3)}`
   const { strict: _, withinMs: _withinMs, cheapest: _cheapest, ...others } = hints
@@ -25,7 +25,8 @@ export function forPeer(request: QueryRequest, hints: RouteHints): QueryRequest 
     hints: {
       ...others,
       ...(!isWrite && strict !== undefined && { strict }),
-      // The peer must know that the client has chosen it, for a read of a foreign table.
+      // Replace the label hint by `prefer-remote`, so that the peer still knows that the client
+      // chose it. The peer needs to know that when it reads a foreign table.
       ...(labels !== null && !others.localOnly && { preferRemote: true }),
       labels: null,
       consistency: null,

@@ -1,4 +1,7 @@
-/** Detects hotspots, reports them as events, and sends a share of their queries to other copies. */
+/**
+ * Detects hotspots (tables, or the whole node, with a very high query rate), publishes events about
+ * them, and decides which queries on a hot table go to other copies.
+ */
 import {
   type HotspotEffect,
   type HotspotOptions,
@@ -24,7 +27,7 @@ export interface HotspotDriverDeps {
 
 export interface Hotspot {
   readonly scope: 'node' | 'table'
-  /** Null for a whole node, or for queries whose tables are unknown. */
+  /** The hot table; null if the whole node is hot, or if the queries' tables are unknown. */
   readonly table: string | null
   readonly ratePerSecond: number
 }
@@ -48,7 +51,10 @@ export class HotspotDriver {
     return { detected: this.#detected, moved: this.#moved, hot: this.#hotspots.hotspots().length }
   }
 
-  /** Counts a query at its entry node. Returns true if it should run at another copy. */
+  /**
+   * Counts a query from one of this node's clients. Returns true if the query should go to a
+   * different copy because its table is hot.
+   */
   handleQuery(database: string, tables: readonly string[]): boolean {
     const { clock, random } = this.#deps
     this.#report(this.#hotspots.handleQuery(clock.nowMs(), { database, tables: [...tables] }))
@@ -58,7 +64,7 @@ export class HotspotDriver {
     return isMoved
   }
 
-  /** Share of such queries, from 0 to 1, that should run at another copy. Changes nothing. */
+  /** Returns the share, 0–1, of queries on these tables that should go to other copies. */
   shareToMove(database: string, tables: readonly string[]): number {
     const hot = (tables.length === 0 ? [null] : tables).filter((table) =>
       this.#hotspots.isHot(database, table),
@@ -68,7 +74,9 @@ export class HotspotDriver {
     return Math.max(...hot.map((table) => this.#hotspots.shareToMove(database, table, copies)))
   }
 
-  /** The hotspots that concern such a query. Changes nothing. */
+  /**
+   * Returns the current hotspots that affect a query on these tables, including the node itself.
+   */
   hotOf(database: string, tables: readonly string[]): Hotspot[] {
     const asked: ReadonlyArray<string | null> = tables.length === 0 ? [null] : tables
     return this.#hotspots.hotspots().flatMap(({ subject, ratePerSecond }): Hotspot[] => {
@@ -106,13 +114,19 @@ export class HotspotDriver {
     this.#timer.rearm()
   }
 
-  /** Only queries of hot tables and databases move. A hot node is only reported. */
+  /**
+   * Whether some of a hotspot's reads go to other copies. That needs a hot table or database with a
+   * healthy second copy. If the node as a whole is hot, that is only reported.
+   */
   #isRelieved(subject: HotspotSubject): boolean {
     return subject.scope === 'table' && this.#deps.otherCopies(subject.database) > 0
   }
 }
 
-/** Whether reads of a hotspot may leave. Among equal writers, a client stays with its server. */
+/**
+ * Whether reads of a hot table may go to other copies. They may not with the hint `local-only`, nor
+ * with `writers=all`, where each client stays on one server.
+ */
 export function maySpread({ cluster }: Database, { localOnly }: RouteHints): boolean {
   return !localOnly && cluster !== ALL_WRITERS
 }

@@ -16,12 +16,15 @@ interface RoutingSnapshot extends Counted {
   readonly reads: readonly ReadTotals[]
   readonly rates: {
     readonly queriesPerSecond: number
-    /** Null without queries. */
+    /** Share of recent queries that were forwarded to peers; null if there were no queries. */
     readonly forwardRatio: number | null
   }
 }
 
-/** Counters of the router's decisions, at entry nodes and at nodes with forwarded queries. */
+/**
+ * Maps each kind of routing decision to its counter. The counters cover both the queries of this
+ * node's clients and the queries that peers forwarded here.
+ */
 export const decisionCounters = {
   local: 'queriesLocal',
   forward: 'queriesForwarded',

@@ -1,6 +1,7 @@
 /**
- * The plane that knows where a query could run: the admission queue of this node, the connections
- * to peers, and what this node has learned from its own queries. The router reads `directory`.
+ * Sets up the state that routing decisions are based on: this node's admission queue, its query
+ * connections to peers, and its measurements of earlier queries. The router reads this state
+ * through `directory`.
  */
 import { openPlane, type Stoppable } from '../../base/closers.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
@@ -147,7 +148,10 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
   })
 }
 
-/** Opens the streams for the writes of local followers ahead, since each takes two round trips. */
+/**
+ * For each local DuckDB follower whose primary is far away, opens the query stream to the primary
+ * in advance. Otherwise the first write would wait two extra round trips for it.
+ */
 function connectToFarPrimaries(
   { databases, log }: RoutingDeps,
   connections: QueryConnections,

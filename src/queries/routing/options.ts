@@ -1,6 +1,6 @@
 /**
- * Options of the routing machines, one group under `routing` for each. Few users change them, so
- * they have no flags and no environment variables.
+ * The advanced routing options, in groups under the key `routing` of the configuration file. Few
+ * users change them, so they have no flags and no environment variables.
  */
 import { ADMISSION_OPTIONS, parseAdmissionOptions } from '../admission/core/options.ts'
 import { parseTwoHopOptions, TWO_HOP_OPTIONS } from '../../mesh/latency/core/two-hop-options.ts'
@@ -57,17 +57,17 @@ export const ROUTING_GROUPS = {
 type Group = keyof typeof ROUTING_GROUPS
 
 export interface RoutingOption {
-  /** `routing.group.name` in the configuration file. */
+  /** The option's key in the configuration file, of the form `routing.group.name`. */
   readonly key: string
   readonly group: Group
-  /** The machine's name for it. */
+  /** The option's property name in the code, which may differ from its key in the file. */
   readonly name: string
   readonly form: Form<number>
   readonly default: string
   readonly help: string
 }
 
-/** Options that have a key of their own outside `routing`. */
+/** Options that are left out of the `routing` groups, because a top-level option sets them. */
 const setElsewhere = new Set([
   'failoverMax',
   'staleAfterMs',
@@ -82,7 +82,8 @@ export const ROUTING_OPTION_TABLE: readonly RoutingOption[] = (
   Object.entries<OptionRange>(ROUTING_GROUPS[group].ranges).flatMap(([name, range]) => {
     const weight = /^adaptive(.)(.*)$/.exec(name)
     if (setElsewhere.has(name) || (weight !== null) !== (group === 'adaptive')) return []
-    // Values carry their unit, so keys drop it: probeAgeMsMax is probeAgeMax.
+    // In the configuration file, values include their unit, so keys omit it: probeAgeMsMax becomes
+    // probeAgeMax.
     const key =
       weight === null
         ? name.replace(/Ms(Max|Min)?$/, '$1')
@@ -93,7 +94,7 @@ export const ROUTING_OPTION_TABLE: readonly RoutingOption[] = (
 
 export type RoutingMachineOptions = ReturnType<typeof routingOptionsOf>
 
-/** Builds the options of each machine. @throws MeshError ERR_OPTION_INVALID */
+/** Builds the options object of each routing component. @throws MeshError ERR_OPTION_INVALID */
 export function routingOptionsOf(
   given: ValuesByKey,
   node: Readonly<

@@ -1,4 +1,4 @@
-/** Says what happens to the queries of an overloaded node: for log, health and `rdb doctor`. */
+/** Describes what happens to an overloaded node's queries, for the log, health check and doctor. */
 import { formatDuration } from '../../base/core/duration-text.ts'
 import type { Log } from '../../base/log.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -9,12 +9,13 @@ import type { LocalView } from './core/types.ts'
 import type { ReadTotals } from './read-shares.ts'
 import type { CheapReadsView } from './views.ts'
 
-/** A queue or a peak of the CPU comes and goes, so it counts as over only after this time. */
+/** How long a queue or CPU burst must stay away before it counts as over, since both fluctuate. */
 export const SETTLED_MS = 10_000
 
 /**
- * `members` includes the local node. With `database` only that database is overloaded. Returns null
- * if the node serves none, because all queries leave it anyway.
+ * Returns a clause that says whether an overloaded node's reads go to peers or stay. `members` must
+ * include the local node. If `database` is given, only that database is considered. Returns null if
+ * the node serves no such database, because then all its queries go to peers anyway.
  */
 export function overloadConsequence(
   members: readonly MemberView[],
@@ -28,7 +29,7 @@ export function overloadConsequence(
       .filter((name) => database === null || name === database),
   )
   if (served.size === 0) return null
-  // Reads only move to a healthy copy: any other would be no improvement.
+  // Reads move only if some peer with a copy is healthy.
   const isRelieved = members.some(
     ({ local, denied, state, status, record }) =>
       !local &&
@@ -52,7 +53,9 @@ export interface OverloadLogDeps {
     LocalView,
     'name' | 'ready' | 'overloadReason' | 'strain' | 'trouble' | 'expectedOverload'
   >
-  /** See `ReadBalance.fullCores`. */
+  /**
+   * Returns the number of local cores if the next read would have to wait for one, otherwise null.
+   */
   readonly fullCores: (database: string) => number | null
   readonly clock: Pick<Clock, 'nowMs'>
   readonly log: Log
@@ -60,20 +63,20 @@ export interface OverloadLogDeps {
 
 interface Spell {
   readonly sinceMs: number
-  /** The reads that each copy had answered before the spell. */
+  /** The number of reads that each copy had answered before this overload began. */
   readonly before: ReadTotals['servers']
   seenAtMs: number
-  /** Whether the load monitor had declared an overload when the spell was last seen. */
+  /** Whether the load monitor reported an overload the last time that reads were seen to move. */
   isDeclared: boolean
-  /** The last cause that the log has named. An overload may follow its forecast. */
+  /** The cause last logged for moving reads. It can change from `forecast` to real `load`. */
   logged: 'forecast' | 'load' | null
   wasForeseen: boolean
 }
 
 /**
- * Logs that reads leave the local copy because of its load or its forecast, where they go, and that
- * they are back. It watches the reads themselves, so the order in which load and peers have come
- * does not matter.
+ * Logs when reads start to move away from the local copy because of load or a forecast, where they
+ * go, and when they return. It watches the actual read counts, so it also logs correctly if a
+ * healthy peer appears only after the overload began.
  */
 export class OverloadLog {
   readonly #deps: OverloadLogDeps
@@ -84,7 +87,9 @@ export class OverloadLog {
     this.#deps = deps
   }
 
-  /** Call it about once a second. */
+  /**
+   * Checks the read counts, and logs if reads have left or returned. Call it about once a second.
+   */
   review(): void {
     const all = new Map(this.#deps.totals().map((totals) => [totals.database, totals]))
     for (const totals of all.values()) this.#reviewDatabase(totals, this.#last.get(totals.database))
@@ -106,7 +111,8 @@ export class OverloadLog {
       if (known !== undefined) this.#settle(database, known, local)
       return
     }
-    // The reads of an unfit copy would leave it at any load, and the log has other lines for that.
+    // If the local copy is sick or not ready, load is not why reads leave. Other log lines cover
+    // that.
     if (!isFit(local)) return
     const before = last?.servers ?? new Map<string, number>()
     const spell = known ?? {
@@ -121,14 +127,15 @@ export class OverloadLog {
     spell.seenAtMs = nowMs
     spell.wasForeseen ||= reason === null
     spell.isDeclared = monitor.loadFor(database).overloaded
-    // A declared overload has lasted for more than a moment already.
+    // Log a short burst only once it has lasted a moment. An overload that the load monitor reports
+    // has already lasted long enough.
     if (!spell.isDeclared && (spell.logged !== null || nowMs - spell.sinceMs < MOMENT_MS)) return
     if (spell.logged === 'load') return
     const goTo = busiestOf(totals.servers, spell.before, (name) => name !== local.name)
     if (goTo.length === 0) return
     spell.logged = reason === null ? 'forecast' : 'load'
     const outcome = `a share of its reads goes to ${listOf(goTo)}`
-    // Sharing a queue with other copies is ordinary work.
+    // Warn only for a real overload. Moving reads because of a local queue is normal operation.
     log[spell.isDeclared ? 'warn' : 'info'](
       { database, reason, goTo },
       reason === null
@@ -145,7 +152,8 @@ export class OverloadLog {
 
   #settle(database: string, spell: Spell, local: Local): void {
     const nowMs = this.#deps.clock.nowMs()
-    // The load monitor has waited before it ended an overload.
+    // No extra wait is needed after a reported overload, because the load monitor's hysteresis has
+    // already delayed its end.
     const waitMs = spell.logged === null ? MOMENT_MS : spell.isDeclared ? 0 : SETTLED_MS
     if (nowMs - spell.seenAtMs < waitMs) return
     this.#spells.delete(database)
@@ -163,7 +171,10 @@ function isFit({ ready, trouble }: Local): boolean {
   return ready && trouble === undefined
 }
 
-/** Counts the reads that had no reason to stay at the local copy or at the primary. */
+/**
+ * Returns the number of reads that moved: all reads, minus those that stayed local or at the
+ * primary.
+ */
 function movedOf({ servers, stays }: ReadTotals): number {
   return sumOf(servers.values()) - sumOf(stays.values())
 }

@@ -1,4 +1,7 @@
-/** Keeps the settings of routing by price, and learns from the results what statements cost. */
+/**
+ * Holds the settings for routing by price, and learns each statement's run time and result size,
+ * from which its price is estimated.
+ */
 import type { RoutePrice } from '../../query-protocol/core/route-explanation.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
@@ -11,19 +14,26 @@ import { ExpectedWork, keysOf, type Statement } from './core/price/expected-work
 import { Room } from './core/price/room.ts'
 import { pricePerSecond } from './core/prices.ts'
 
-/** The settings of a database, which hints override. */
+/** A database's settings for routing by price. A query's hints override them. */
 export type PriceWishes = Pick<RouteHints, 'withinMs' | 'cheapest'>
 
 export class PriceRouting {
-  /** The bound for databases and queries without their own; 0 turns routing by price off. */
+  /**
+   * The default for how much extra latency a cheaper copy may have. 0 turns routing by price off.
+   */
   withinMs: number
-  /** Gets what each choice that has answered is expected to have saved. */
+  /**
+   * Called with the estimated money saved each time that a copy chosen for its price has answered.
+   */
   onSaved: (database: string, money: number) => void = () => undefined
   readonly #cpuThresholdOf: (database: string) => number
   readonly #ofDatabase = new Map<string, PriceWishes>()
   readonly #work = new ExpectedWork()
   readonly #room = new Room()
-  /** The history that the run of each priced decision belongs to. */
+  /**
+   * For each price-based decision, the statement keys and node price under which the query's run
+   * time and size are recorded when it ends.
+   */
   readonly #runs = new WeakMap<RoutePrice, { keys: readonly number[]; perSecond: number | null }>()
 
   constructor(withinMs: number, cpuThresholdOf: (database: string) => number) {
@@ -36,12 +46,12 @@ export class PriceRouting {
     else this.#ofDatabase.set(database, wishes)
   }
 
-  /** Whether reads with these hints may leave a healthy node for a cheaper one. */
+  /** Whether a read should go to the cheapest copy even though the local node is healthy. */
   wantsCheapest(database: string, { cheapest, localOnly }: Partial<RouteHints>): boolean {
     return (cheapest ?? this.#ofDatabase.get(database)?.cheapest) === true && localOnly !== true
   }
 
-  /** Returns what the plan of a read must know about prices. */
+  /** Returns the price settings and estimates that the router needs for one read. */
   of(statement: Statement, hints: RouteHints): Pricing {
     const { database } = statement
     return {
@@ -67,7 +77,10 @@ export class PriceRouting {
       this.onSaved(database, price.expectedSaving)
   }
 
-  /** Learns the time and size of a priced query, once its result is complete. */
+  /**
+   * Wraps a response, so that the query's run time and result size are recorded for future price
+   * estimates when the result is complete.
+   */
   learning(response: QueryResponse): QueryResponse {
     const price = response.route?.price
     const run = price && this.#runs.get(price)
@@ -86,7 +99,7 @@ export class PriceRouting {
   }
 }
 
-/** The price of a decision does not hold for another copy, or for a later statement. */
+/** Removes the price from a route report, for when a different copy or statement uses the route. */
 export function withoutPrice({ price: _, ...route }: RouteReport): RouteReport {
   return route
 }

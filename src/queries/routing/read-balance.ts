@@ -1,6 +1,7 @@
 /**
- * Counts the statements that this node's clients have at each copy (core/estimate/estimate.ts).
- * Load readings show an overload after two seconds, whereas these counts show a queue at once.
+ * Counts the statements that this node's clients are running at each copy, for the response-time
+ * estimate (core/estimate/estimate.ts). These counts show a queue at once, whereas load readings
+ * show an overload only after two seconds.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
 import type { NodeStatements } from './core/estimate/measured.ts'
@@ -8,28 +9,40 @@ import { SHORT_READ_MS } from './core/record/statement-times.ts'
 import type { StayReason } from './core/stay-reasons.ts'
 import type { LocalView } from './core/types.ts'
 
-/** The recent duration is the mean of about this many statements. */
+/** The moving mean of statement durations at a copy covers about this many statements. */
 const RECENT_STATEMENTS = 8
 const NODES_MAX = 4_096
-/** Below this CPU use, statements that occupy all cores wait for a lock or the disk instead. */
+/**
+ * Below this CPU usage, cores do not count as full even with one statement running per core,
+ * because those statements must be waiting for a lock or the disk.
+ */
 const CALM_CPU_PERCENT = 30
-/** This many statements beyond the cores are a burst, which the CPU reading has yet to show. */
+/**
+ * With this many more statements than cores, the cores count as full even if CPU usage is low,
+ * because the CPU reading lags behind a burst.
+ */
 const BURST_STATEMENTS = 8
 
 export interface ReadBalanceDeps {
   readonly selfPeerId: string
   readonly localView: (database: string) => LocalView
-  /** See `LoadMonitor.coresFor`. */
+  /** Returns how many statements can run locally at once without waiting for a core. */
   readonly coresFor: (database: string) => number
 }
 
-/** Counts a query at its copy, or a session at the copy that it is being connected to. */
+/**
+ * Counts one query as in flight at its copy from `begin` to `end`. It can also count a session that
+ * is waiting for a connection to a copy.
+ */
 export class Claim {
-  /** Returns `Plan.stay` for the copy that has answered, which may be a fallback. */
+  /**
+   * Returns why the read stayed local or at the primary, given the copy that finally answered it.
+   * Returns null if the read moved.
+   */
   stayAt: (peerId: string) => StayReason | null = () => null
-  /** See `Explanation.isShortage`. */
+  /** True if the query left this node because the node is overloaded or its copy is unhealthy. */
   isShortage = false
-  /** The queries at the copy when this one began, including itself. */
+  /** The number of this node's queries at the copy when this query began, including itself. */
   runningAtStart = 1
   readonly #counter: 'count' | 'connecting'
   #node: NodeStatements | null = null
@@ -44,7 +57,10 @@ export class Claim {
     this.runningAtStart = node.count
   }
 
-  /** Takes the time until the answer or the connection, if one came. */
+  /**
+   * Stops counting the query as in flight. `durationMs` is the time that the answer or the
+   * connection took, and is added to the copy's moving mean.
+   */
   end(durationMs?: number): void {
     if (this.#node === null) return
     this.#node[this.#counter]--
@@ -62,7 +78,7 @@ export class ReadBalance {
     this.#deps = deps
   }
 
-  /** Returns the figures of a node, which the caller keeps up to date. */
+  /** Returns the mutable statement counts and mean times of a copy. The caller updates them. */
   readonly at = (peerId: string): NodeStatements => {
     let node = this.#nodes.get(peerId)
     if (node === undefined)
@@ -70,7 +86,10 @@ export class ReadBalance {
     return node
   }
 
-  /** Whether a copy has so much to do that its sessions should look for a shorter queue. */
+  /**
+   * Whether a copy is running statements long enough that its sessions should check for a less busy
+   * copy.
+   */
   isBusy(peerId: string): boolean {
     const { count, recentMs } = this.at(peerId)
     return count > 0 && recentMs >= SHORT_READ_MS
@@ -89,7 +108,7 @@ export class ReadBalance {
   }
 }
 
-/** Adds a duration to one of the recent means of a node. */
+/** Adds a duration to a copy's moving mean of statement times or of connection times. */
 export function addDuration(
   node: NodeStatements,
   durationMs: number,

@@ -1,4 +1,7 @@
-/** Counts where the reads of this node's clients ran, and why those that did not move stayed. */
+/**
+ * Counts at which copies the reads of this node's clients ran. For reads that stayed at the local
+ * copy or the primary, it also counts the reason.
+ */
 import { OTHER } from '../../base/metrics/definition.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'
@@ -8,32 +11,36 @@ import type { TimedStatement } from './read-times.ts'
 
 const STEP_MS = 15_000
 const STEPS = 20
-/** The latest share spans two steps, because the present one may have only just begun. */
+/**
+ * The current share of reads is computed over two 15 s buckets, as the newest may be nearly empty.
+ */
 const LATEST_STEPS = 2
 const DATABASES_MAX = 256
 const SERVERS_MAX = 64
-/** Up to this time, passing a read on is a large part of its cost. */
+/** A read under this duration counts as short: relaying it through a peer is much of its cost. */
 const SHORT_MS = 10
 
 export interface ReadSharesDeps {
-  /** Returns a more exact reason than `replica-behind`, if there is one. */
+  /** Returns a more specific reason for reads that stayed because a replica was behind, or null. */
   readonly whyBehind?: (database: string) => StayReason | null
-  /** Null for a database that has no primary and replicas. */
+  /**
+   * Whether the copy at `peerId` is a replica; null if the database has no primary with replicas.
+   */
   readonly isReplica?: (database: string, peerId: string) => boolean | null
   readonly clock: Pick<Clock, 'nowMs'>
   readonly nameOf: (peerId: string) => string
 }
 
-/** The reads of a database since the node's start. */
+/** The read counts of one database since the node started. */
 export interface ReadTotals {
   readonly database: string
-  /** Counts by the name of the node, or by the address of a listed server. */
+  /** The number of reads per copy, keyed by node name or by PostgreSQL server address. */
   readonly servers: ReadonlyMap<string, number>
   readonly stays: ReadonlyMap<StayReason, number>
   readonly atReplicas: number
 }
 
-/** A total, and a ring with the counts of the last steps. */
+/** A counter that keeps its total, and its counts for the last 20 time buckets ("steps"). */
 class Count {
   total = 0
   lastStep = 0
@@ -47,7 +54,7 @@ class Count {
     this.total++
   }
 
-  /** The count of the `steps` steps that end with `step`. */
+  /** Returns the sum of the last `steps` time buckets, up to and including bucket `step`. */
   recent(step: number, steps = STEPS): number {
     let sum = 0
     const last = Math.min(step, this.lastStep)
@@ -73,7 +80,10 @@ export class ReadShares {
     this.#deps = deps
   }
 
-  /** Runs for each read. `stay` is null for a read that moved to a replica at another node. */
+  /**
+   * Counts one read. `stay` is why it stayed local or at the primary; null if it moved to a
+   * replica.
+   */
   count(
     database: string,
     peerId: string,
@@ -98,7 +108,10 @@ export class ReadShares {
     else if (isReplica === false) countOf(counts.atPrimary, reason ?? 'has-room').add(step)
   }
 
-  /** Whether the node helps, over all databases with a primary; null without recent reads there. */
+  /**
+   * Returns the share of recent reads that replicas answered, over all databases with a primary,
+   * and the main reason why the others did not move. Returns null if there were no such reads.
+   */
   overview(): ReplicaReadsView | null {
     const step = Math.floor(this.#deps.clock.nowMs() / STEP_MS)
     const all = [...this.#databases.values()]
@@ -121,12 +134,12 @@ export class ReadShares {
     }
   }
 
-  /** Call it after `count` for a short read that a peer has passed on to its PostgreSQL server. */
+  /** Counts a short read that a peer relayed to its PostgreSQL server. Call it after `count`. */
   countShortThroughPeer(database: string, nowMs = this.#deps.clock.nowMs()): void {
     this.#databases.get(database)?.shortThroughPeers.add(Math.floor(nowMs / STEP_MS))
   }
 
-  /** The reads of the last five minutes; null without any. */
+  /** Returns where a database's reads ran in the last five minutes; null if there were none. */
   recent(database: string): ReadsView | null {
     const step = Math.floor(this.#deps.clock.nowMs() / STEP_MS)
     const counts = this.#databases.get(database)
@@ -151,7 +164,7 @@ export class ReadShares {
   totals(): ReadTotals[] {
     return [...this.#databases].map(([database, counts]) => {
       const servers = new Map<string, number>()
-      // A node that was set up anew has its old name and another PeerId.
+      // Sum by name, because a reinstalled node keeps its name but gets a new PeerId.
       for (const [peerId, { total }] of counts.servers) {
         const name = this.#deps.nameOf(peerId)
         servers.set(name, (servers.get(name) ?? 0) + total)
@@ -176,7 +189,10 @@ function countOf<Key>(counts: Map<Key, Count>, key: Key): Count {
   return count
 }
 
-/** Returns whether another entry fits. A full map drops an entry without recent reads. */
+/**
+ * Returns whether the map has room for a new entry. If it is full, first tries to delete an entry
+ * without recent reads.
+ */
 function makeRoom(counts: Map<string, Count>, sizeMax: number, step: number): boolean {
   if (counts.size < sizeMax) return true
   for (const [key, { lastStep }] of counts)

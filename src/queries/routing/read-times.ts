@@ -1,6 +1,7 @@
 /**
- * Keeps the record of reads of each database (core/record/read-record.ts). All kinds of client
- * report their statements here, and routing asks what follows from them.
+ * Holds each database's `ReadRecord`, the history of how long its reads took at each copy. Every
+ * client interface reports finished statements here. Routing asks here how long a statement usually
+ * takes, and which copies are slow or sick.
  */
 import type { Clock } from '../../base/time/clock.ts'
 import type { Trouble } from '../../databases/copies/core/trouble.ts'
@@ -19,9 +20,12 @@ import type { LocalView, PeerView } from './core/types.ts'
 
 const OUTLINE_CHARACTERS_MAX = 1_000
 const VALUES = /'[^']*'|\b\d[\d., ]*/g
-/** From this CPU use on, reads may be long because they wait for a core. */
+/**
+ * At or above this CPU usage, a slow read may just be waiting for a core, so its copy is not
+ * blamed.
+ */
 const BUSY_CPU_PERCENT = 50
-/** A node that waits this long for a CPU is starved, whatever the CPU use that it sees. */
+/** If the node's thread waits this long for a CPU, it counts as starved even at low CPU usage. */
 const STARVED_WAIT_MS = 1
 
 export interface ReadTimesDeps {
@@ -43,9 +47,11 @@ export interface TimedStatement {
   readonly sql: string
   readonly isRead: boolean
   readonly durationMs: number
-  /** The statements of this node's clients that ran at the same server, including this one. */
+  /**
+   * The number of this node's statements that were running at the same server, including this one.
+   */
   readonly running: number
-  /** Absent: now. */
+  /** When the statement ended. Default: now. */
   readonly endedMs?: number | undefined
 }
 
@@ -68,7 +74,10 @@ export class ReadTimes {
     return record
   }
 
-  /** Returns why reads avoid a copy now; undefined if they do not, or a trial is due. */
+  /**
+   * Returns why reads currently avoid a copy. Returns undefined if they do not, or if it is time to
+   * test the copy with a trial read.
+   */
   troubleAt(database: Database, peerId: string, nowMs: number): Trouble | undefined {
     const record = this.#records.get(database)
     if (record === undefined || record.unwell.size === 0) return undefined
@@ -77,8 +86,9 @@ export class ReadTimes {
   }
 
   /**
-   * Returns the usual time of the longest statement: 0 if it is not worth a move, and Infinity if
-   * it is unknown. `statements` is the expected length of a transaction that begins.
+   * Returns the usual duration of the longest of the statements, which tells routing whether moving
+   * them pays off. Returns 0 if they are too cheap to move, and Infinity if their time is unknown.
+   * For a transaction that begins, `statements` is its expected number of statements.
    */
   costMsOf(name: string, texts: () => readonly string[] | null, statements?: number): number {
     const database = this.#deps.databases.get(name)
@@ -86,7 +96,8 @@ export class ReadTimes {
     const all = times?.isEmpty === false ? texts() : null
     if (times === undefined || all === null || this.#movesAll(database)) return Infinity
     const [{ local }, nowMs] = [database, this.#deps.clock.nowMs()]
-    // A transaction cannot leave the primary, so it costs as much as a report that may follow.
+    // A transaction cannot move once it runs at the primary, and may still run a long query. So
+    // assume at least the time of the last long query, divided among its statements.
     let costMs = statements ? times.reportMs(nowMs) / statements : 0
     for (const sql of all) {
       const outline = outlineOf(sql)
@@ -100,14 +111,16 @@ export class ReadTimes {
     return costMs
   }
 
-  /** A drill and full memory move all reads from the local copy. */
+  /**
+   * Whether even cheap reads must leave the local copy: during a drill, or when memory is short.
+   */
   #movesAll({ name, local }: Database): boolean {
     if (local === null) return false
     const { monitor } = this.#deps
     return monitor.drill || monitor.memoryPercent > monitor.thresholdsFor(name).memoryPercent
   }
 
-  /** Whether this node has no copy, and is further from the primary than the tie. */
+  /** Whether this node has no copy, and its round trip to the primary is longer than `tieMs`. */
   isPrimaryFar(database: Database): boolean {
     return database.local === null && database.roundTripMs > this.#deps.options.tieMs
   }
@@ -125,13 +138,13 @@ export class ReadTimes {
     const { peakPercent, waitMs } = monitor.strain
     const isStarved = (peakPercent ?? 0) >= STARVED_CPU_PERCENT || waitMs >= STARVED_WAIT_MS
     if (!isLocal) this.costs.handleForwarded()
-    // Statements that run at once share the cores. A quota of less than a core lets a single short
-    // statement run at full speed.
+    // Estimate the share of a core that the statement had: concurrent statements divide the cores.
+    // A single short statement runs at full speed, even under a quota of less than one core.
     const coresEach = running === 1 ? 1 : Math.min(1, monitor.cores / running)
     record.handleAnswer(statement.endedMs ?? clock.nowMs(), {
       peerId,
       outline,
-      // Distance is not slowness.
+      // Subtract the network round trip, so that a distant copy does not look slow.
       workMs: Math.max(0, durationMs - distanceMs),
       distanceMs,
       running,
@@ -147,7 +160,10 @@ export class ReadTimes {
     })
   }
 
-  /** The readings show a burst too late, so the last glances count too. */
+  /**
+   * Whether the host's CPU usage is low. It also checks the latest quick CPU samples, because the
+   * regular readings lag behind a burst.
+   */
   get #isHostIdle(): boolean {
     const { cpuPercent, drill, strain } = this.#deps.monitor
     return Math.max(cpuPercent, drill ? 0 : (strain.peakPercent ?? 0)) < BUSY_CPU_PERCENT
@@ -158,10 +174,11 @@ export class ReadTimes {
     const [local, peers] = [localView(database.name), peerViews(database.name)]
     const suspect = [local, ...peers].find((copy) => copy.peerId === peerId)
     const others = peers.filter((peer) => peer !== suspect && canRelieve(peer))
-    // An overload has its own rules.
+    // Do not suspect an overloaded copy of being sick: its load explains why it is slow.
     if (suspect === undefined || suspect.overloaded || (suspect === local && local.strain))
       return false
-    // Peers that share the reads are compared by their paces, and a trial would only add queues.
+    // Do not suspect a peer if the speed of a different peer is known. The response-time estimates
+    // then already give the slower peer fewer reads.
     const record = this.recordOf(database)
     if (suspect !== local && others.some((one) => record.isPaceKnown(clock.nowMs(), one.peerId)))
       return false
@@ -169,16 +186,20 @@ export class ReadTimes {
     if ((suspect.cpuPercent ?? 0) >= BUSY_CPU_PERCENT) return false
     if (suspect === local && !this.#isHostIdle) return false
     if (database.copyAt(peerId)?.engineKind === 'postgres') return others.length > 0
-    // Long reads are the ordinary work of DuckDB, so there most peers must report far shorter ones.
+    // Long reads are normal on DuckDB, so suspect the copy only if at least half of the other peers
+    // report much shorter read times.
     const reportsMs = others.flatMap(({ serviceMs }) => serviceMs ?? [])
     const shorter = reportsMs.filter((ms) => isFarLonger(suspect.serviceMs ?? 0, ms, options))
     return shorter.length > 0 && 2 * shorter.length >= reportsMs.length
   }
 }
 
-/** Leaves out the values that a shape keeps. Statements with one outline share their estimates. */
+/**
+ * Replaces the remaining literals in a normalised statement by `?`. The result is its outline.
+ * Statements with the same outline share their timing statistics.
+ */
 const outlineOfShape = perShape((text) =>
-  // The copy keeps a long text from staying in memory behind its slice.
+  // Copy the slice through a Buffer. Otherwise V8 would keep the whole long text in memory.
   Buffer.from(text.slice(-OUTLINE_CHARACTERS_MAX)).toString().replace(VALUES, '?'),
 )
 

@@ -1,7 +1,7 @@
 /**
- * Remembers which peers forbid queries or writes of this node, so that the router asks others, and
- * an impossible write is refused here with the rule of that peer. Rules can change, so a peer is
- * asked again after a while.
+ * Remembers which peers have denied this node permission to query or write. The router then picks
+ * other peers, or refuses the request locally with the peer's reason. An entry expires after 10 s,
+ * because permissions can change.
  */
 import type { PeerRefusal } from './core/types.ts'
 import type { MeshError } from '../../base/errors.ts'
@@ -11,7 +11,7 @@ const REMEMBERED_MS = 10_000
 
 export class PeerRefusals {
   readonly #clock: Clock
-  /** One entry a member. */
+  /** The latest denial from each peer, by PeerId. */
   readonly #refusals = new Map<string, PeerRefusal & { readonly untilMs: number }>()
 
   constructor(clock: Clock) {

@@ -1,6 +1,7 @@
 /**
- * Puts the plan of a query into words, without running it. Where chance decides, it shows a query
- * that leaves this node, and the best of nearly equal peers.
+ * Builds the output of `rdb db:explain-route`: where a query would run and why, without running it.
+ * Where routing is random, the output shows the case in which the query leaves this node, and picks
+ * the best of nearly equal peers.
  */
 import { describeTrouble } from '../../databases/copies/core/trouble.ts'
 import { formatDuration } from '../../base/core/duration-text.ts'
@@ -43,11 +44,11 @@ export interface ExplainInput {
   readonly hints: RouteHints
   readonly consistency?: ExplainView['consistency']
   readonly local: LocalView
-  /** Present where several servers take writes. */
+  /** The copies that may take the query, if the database has several writable servers. */
   readonly among?: Narrowed | undefined
 }
 
-/** Bounds the candidates in the answer, which must fit one line of the control protocol. */
+/** Maximum number of copies in an explanation, which must fit in one control protocol message. */
 const candidatesMax = 1_000
 
 /** @throws MeshError ERR_OPTION_INVALID for a strategy that does not exist */
@@ -71,7 +72,7 @@ export function explainRoute(
       among,
       isHot: hotspotRatio > 0 && maySpread(deps.databases.get(database), given),
       costMs: access === 'write' ? undefined : deps.readTimes?.costMsOf(database, () => [sql]),
-      // Below every share, so that this query is one that leaves.
+      // A random value of 0 makes the query leave this node whenever any share of the reads leaves.
       random: () => 0,
     },
     among?.local ?? local,
@@ -81,7 +82,7 @@ export function explainRoute(
   const candidates = explainCandidates(deps, input, { decision, peers: peers(), hints, refusal })
   const runsHere =
     refusal === null && (decision.kind === 'local' || decision.kind === 'local-overloaded')
-  // A bound on staleness excludes shared results: their age is unknown.
+  // A query with a staleness limit cannot use cached or shared results, whose age is unknown.
   const shared =
     runsHere && access === 'read' && hints.maxStalenessMs === null
       ? (deps.sharedReads?.look({ database, sql, parameters, priority }) ?? null)
@@ -293,14 +294,16 @@ function estimateAt(peerId: string, { explanation }: Plan): Pick<ExplainCandidat
   return estimate === undefined ? {} : { estimate }
 }
 
-/** Explains an overload as `rdb db:nodes` does; null if the peer's status has another cause. */
+/** Returns a sentence about the peer's overload; null if load is not the cause of its status. */
 function overloadOf({ statusReason = null }: PeerView): string | null {
   return statusReason !== null && isLoadReason(statusReason)
     ? `It is overloaded: ${statusReason}`
     : null
 }
 
-/** Says why a fallback comes late although its score may be the best. */
+/**
+ * Returns a clause that says why a fallback peer ranks low despite its score: it lags or is sick.
+ */
 function drawbackOf(peer: PeerView): string {
   if (peer.isLagging === true) return `; it ${lagText(peer)}`
   return peer.trouble ? `; it ${describeTrouble(peer.trouble)}` : ''

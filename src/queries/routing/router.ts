@@ -1,4 +1,8 @@
-/** Gathers what a plan depends on (core/plan-route.ts), and records the plans that are followed. */
+/**
+ * Collects the inputs of a routing decision (loads, latencies, replica positions, statistics), and
+ * passes them to the pure function `planRoute` (core/plan-route.ts). It also records each decision
+ * that is acted on, so that later decisions can take it into account.
+ */
 import type { ReadLevel } from '../../base/core/consistency.ts'
 import type { Random } from '../../base/core/random.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -30,12 +34,17 @@ export interface RouterDeps {
   readonly self: { readonly peerId: string; readonly name: string }
   readonly databases: Pick<Databases, 'get' | 'names'>
   readonly localView: (database: string, isForwarded?: boolean) => LocalView
-  /** With `needsNode`, a listed server does not replace the peer beside it. */
+  /**
+   * Returns the remote copies of a database. With `needsNode`, returns the peers in place of
+   * PostgreSQL servers that this node connects to directly.
+   */
   readonly peerViews: (database: string, needsNode?: boolean) => PeerView[]
-  /** The relay of the two-hop route to a peer; null when the direct connection is better. */
+  /**
+   * Returns the relay node through which to reach a peer; null if the direct connection is better.
+   */
   readonly routeTo: (peerId: string) => { readonly via: string } | null
   readonly routing: RoutingOptions
-  /** The strategy of a database, and those that hints may name. */
+  /** Returns a database's routing strategy, and all strategies that a hint can select by name. */
   readonly strategies: (database: string) => {
     readonly standard: RoutingStrategy
     readonly byName: StrategySet
@@ -43,9 +52,12 @@ export interface RouterDeps {
   /** Probes a few of the candidates, for a strategy that uses probes. */
   readonly requestProbes: (candidates: readonly PeerView[]) => void
   readonly sessions: Pick<Sessions, 'warmed'>
-  /** Without it, prices play no part. */
+  /** Routing by price. If absent, prices are ignored. */
   readonly pricing?: PriceRouting
-  /** Without it, the strategy orders the copies without estimates. */
+  /**
+   * Counts of running statements per copy. If absent, the strategy orders the copies without
+   * response-time estimates.
+   */
   readonly balance?: ReadBalance
   readonly readTimes?: ReadTimes
   readonly random: Random
@@ -57,13 +69,16 @@ export interface RouteQuestion extends Pick<RouteRequest, 'costMs' | 'statements
   readonly hints: RouteHints
   /** The tables that a statement reads, if the local engine knows them. */
   readonly tables: readonly string[]
-  /** PeerIds of the copies that do not have what the request must see. */
+  /** PeerIds of the copies that are known to lack commits which the request must see. */
   readonly lacking?: ReadonlySet<string>
-  /** The copies that this read has left. It goes back there only if no other copy takes it. */
+  /** The copies that this read has already given up on. It returns to one only as a last resort. */
   readonly left?: readonly Departure[] | undefined
-  /** Present where several servers take writes. */
+  /** The copies that may take the request, if the database has several writable servers. */
   readonly among?: Narrowed | undefined
-  /** Replaces the node's chance, for a session that must get the same answer when it asks again. */
+  /**
+   * Overrides the router's random source, so that a session gets the same decision when it asks
+   * again.
+   */
   readonly random?: Random | undefined
 }
 
@@ -78,7 +93,10 @@ export class Router {
     this.#previewOptions = { ...deps.routing, scanMax: ROUTING_OPTIONS.scanMax.max }
   }
 
-  /** Plans a request that is about to run. @throws MeshError ERR_OPTION_INVALID */
+  /**
+   * Decides where a request will run, and records that decision. @throws MeshError
+   * ERR_OPTION_INVALID
+   */
   plan(question: RouteQuestion, local: LocalView, claim?: Claim): Plan {
     const { databases, balance, pricing, clock } = this.#deps
     const { request } = question
@@ -104,13 +122,15 @@ export class Router {
     return plan
   }
 
-  /** Returns the same plan, but takes no turn of a strategy, and records nothing. */
+  /**
+   * Like `plan`, but without side effects: it records nothing, and does not advance round-robin.
+   */
   preview(question: RouteQuestion, local: LocalView): [Plan, PlanInput['peers']] {
     const input = this.#inputFor(question, local, true)
     return [planRoute(input), input.peers]
   }
 
-  /** Decides whether a session should take a new connection for its next read. */
+  /** Decides whether a session should keep its server connection, or move to a different copy. */
   review(question: RouteQuestion, held: HeldCopy): Review {
     const local = this.#deps.localView(question.request.database)
     return reviewHeld(this.#inputFor(question, local, true), held)
@@ -137,7 +157,8 @@ export class Router {
     const owner = databases.get(database)
     const level = owner.consistencyOf(hints)
     const { standard, byName } = strategies(database)
-    // The hint of a forwarded query may name a strategy that only the entry node has.
+    // Ignore the strategy hint of a forwarded query: it may name a custom strategy that only the
+    // sending node has.
     const strategy = hints.strategy === null || forwarded ? standard : byName.get(hints.strategy)
     let peers: readonly PeerView[] | null = forwarded ? [] : null
     const [nowMs, { left }] = [clock.nowMs(), question]
@@ -164,7 +185,8 @@ export class Router {
         return peers
       },
       random,
-      // A random sample of the tied copies could miss the best.
+      // A preview compares all tied copies instead of a random sample, so that it shows the best
+      // one.
       options: isPreview ? this.#previewOptions : routing,
       strategy: isPreview && strategy !== nearest ? withoutTurns(strategy) : strategy,
       pricing: forwarded || request.access === 'write' ? undefined : pricing?.of(request, hints),
@@ -176,13 +198,17 @@ export class Router {
     }
   }
 
-  /** Lists the other copies, and marks the replicas that are known to lack what a read must see. */
+  /**
+   * Returns the remote copies for a request, and marks replicas that lack commits the read must
+   * see.
+   */
   #peersFor(question: RouteQuestion, owner: Database, level: ReadLevel): readonly PeerView[] {
     const { peerViews, sessions } = this.#deps
     const { request, tables, among, lacking = NONE_LACKING } = question
     const { database, access, after, transaction } = request
     if (among !== undefined) return sessions.warmed(among.peers, database, tables)
-    // Only the node beside a primary recovers the branches of transactions across databases.
+    // A branch of a cross-database transaction must go through the primary's node, not straight to
+    // the server, because only that node recovers prepared transactions.
     const peers =
       access === 'write'
         ? peerViews(database, transaction?.scope === 'part')
@@ -201,7 +227,8 @@ export class Router {
     const { shortMs, meanMs } = record.statements
     const { now, mean } = reads.positions.waiting
     const asksPrimary = isReplicated && (level === 'strong' || level === 'latest')
-    // Copies without a primary may differ, so a mere queue moves no query among them.
+    // A local queue moves a single query only if the copies replicate one primary. Independent
+    // copies might hold different data.
     const leavesQueue = isConnection(request) || (isStatement(request) && isReplicated)
     const usualMs = costMs === 0 ? shortMs : costMs === Infinity ? meanMs : costMs
     return {
@@ -210,14 +237,15 @@ export class Router {
       distanceMsTo: (peer) => {
         const directMs = owner.copyAt(peer.peerId)?.roundTripMs
         if (routeTo(peer.peerId) === null) return directMs ?? measuredLatencyMs(peer)
-        // Sessions take no detour, so a peer that queries reach by one is not near for them.
+        // PostgreSQL sessions cannot use a route through a relay node, so for them the peer's
+        // distance counts as unknown.
         return isConnection(request) ? null : measuredLatencyMs(peer)
       },
       paceAt: (peerId) => record.paceAt(clock.nowMs(), peerId),
       statementsAt: balance.at,
       questionMs: asksPrimary ? owner.roundTripMs : 0,
       starvedWaitMs: reads.starvedWaitMs,
-      // The mean includes the read that asks.
+      // Subtract 1, because the mean number of waiting reads includes the read being routed.
       waitingForPosition: Math.max(now, mean - 1),
       lagWaitMsAt: (peerId) => reads.lagWaitMs(peerId, level),
       fullCores: leavesQueue ? balance.fullCores(owner.name) : null,
@@ -233,7 +261,7 @@ function troublesIn(
 ): Pick<PlanInput, 'wasSlow' | 'trialAt'> | null {
   if (record.unwell.size + left.length === 0 && local.trouble === undefined) return null
   const here = record.healthOf(nowMs, local.peerId)
-  // A read that has left a copy has waited enough, and is no trial.
+  // Do not use a read to test a sick copy if that read has already given up on a different copy.
   const isDue = (peerId: string): boolean =>
     left.length === 0 &&
     peerId !== local.peerId &&
@@ -249,7 +277,10 @@ function withDeparture<View extends CopyView>(view: View, left: RouteQuestion['l
   return trouble === undefined ? view : { ...view, trouble, isSlowed: false }
 }
 
-/** The same strategy without side effects: uses `rank` if it has none, otherwise the score. */
+/**
+ * Wraps a strategy so that ranking has no side effects. A stateless strategy ranks as usual, and a
+ * stateful one, such as round-robin, ranks by its scores.
+ */
 function withoutTurns(strategy: RoutingStrategy): RoutingStrategy {
   return {
     name: strategy.name,

@@ -1,4 +1,4 @@
-/** Finds the nodes of a database that a user named. */
+/** Looks up the nodes that serve a database, with a helpful error if the name is unknown. */
 import { MeshError } from '../../base/errors.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import type { NodesView } from '../../databases/views.ts'

@@ -1,4 +1,4 @@
-/** The route of a query and the router's events, as operators see them. */
+/** The types in which route explanations and routing events are shown to operators. */
 import type { QueuePosition } from '../admission/core/admission.ts'
 import type { AnswerEstimate, Decision } from './core/types.ts'
 import type {
@@ -11,43 +11,44 @@ import type { Priority } from '../../base/core/priority.ts'
 /** The route that a query would take if it were sent now. */
 export interface ExplainView {
   readonly database: string
-  /** `unknown` if this node cannot tell. The node that runs the query then decides. */
+  /** Whether the query reads or writes; `unknown` if only the node that runs it can tell. */
   readonly access: 'read' | 'write' | 'unknown'
-  /** Tables in the statement, by the local engine. Empty if unknown. */
+  /** The tables that the local engine found in the statement; empty if unknown. */
   readonly tables: readonly string[]
   readonly priority: Priority
   readonly session: string | null
-  /** The consistency of a read. Absent for a write, and where copies follow no primary. */
+  /** The read's consistency level. Absent for a write, and if the database has no replication. */
   readonly consistency?: Consistency
   readonly decision: Decision['kind']
-  /** Error code of the refusal, or null. */
+  /** The error code if the query would be refused, otherwise null. */
   readonly code: string | null
   readonly reason: string
   readonly strategy: string
-  /** Present if prices take part in the decision. */
+  /** The estimated price of the route; present only if prices affected the decision. */
   readonly price?: RoutePrice
-  /** The node that explains. */
+  /** The node that produced this explanation. */
   readonly node: { readonly peerId: string; readonly name: string }
   /** The node that would run the query. Null if it would be refused. */
   readonly target: {
     readonly peerId: string
     readonly name: string
     readonly latencyMs: number | null
-    /** Name of the relay on a two-hop route. */
+    /** Name of the node that would relay the query to the target; null for a direct connection. */
     readonly via: string | null
   } | null
   /**
-   * Share of such reads, from 0 to 1, that goes to peers at this load. Null if load is not shared.
-   * The view shows a read that goes.
+   * Share of such reads, 0–1, that goes to peers at the current load; null if no load is being
+   * shed. The rest of the explanation describes a read that goes to a peer.
    */
   readonly forwardedRatio: number | null
   /**
-   * Share of such reads, from 0 to 1, that leaves this node because of a hotspot. Above 0 the view
-   * shows a read that leaves.
+   * Share of such reads, 0–1, that goes to peers because of a hotspot. If it is above 0, the rest
+   * of the explanation describes a read that goes to a peer.
    */
   readonly hotspotRatio: number
   /**
-   * Hotspots of the query: this node, tables, or the database (`table` null) if tables are unknown.
+   * The hotspots that affect the query: this node, or its tables. If the query's tables are
+   * unknown, the whole database appears with `table` null.
    */
   readonly hotspots: ReadonlyArray<{
     readonly scope: 'node' | 'table'
@@ -55,9 +56,9 @@ export interface ExplainView {
     readonly ratePerSecond: number
   }>
   /**
-   * The node that the query prefers, or null. `written`: the session wrote there, and reads only
-   * there for `forMs`. `session`: the session reads there while that node is healthy. `tables`:
-   * that node has the tables in memory, and comes first among the peers.
+   * The node that the query prefers, or null. `written`: the session wrote there, and must read
+   * there for `forMs`. `session`: the session keeps reading there while that node is healthy.
+   * `tables`: that node has the tables in memory, so it is the first choice among the peers.
    */
   readonly keptTo: {
     readonly why: 'written' | 'session' | 'tables'
@@ -65,67 +66,83 @@ export interface ExplainView {
     readonly name: string
     readonly forMs: number | null
   } | null
-  /** How a read that stays here would be shared: by a cached result or a running identical read. */
+  /**
+   * Whether a local read would reuse a result: `held` from the cache, or `under-way` from an
+   * identical read that is running. Null if it would run by itself.
+   */
   readonly shared: 'held' | 'under-way' | null
-  /** Position in the queue of this node, if the query would run here on its own. */
+  /** The query's position in this node's admission queue; null if it would not be executed here. */
   readonly queue: QueuePosition | null
-  /** This node, the chosen peer, its successors, and the rest by score. */
+  /**
+   * The copies considered: this node, the chosen peer, the fallbacks, and then the rest by score.
+   */
   readonly candidates: readonly ExplainCandidateView[]
-  /** Number of further candidates. */
+  /** Number of copies left out of `candidates` because the list was too long. */
   readonly omitted: number
 }
 
 export interface ExplainCandidateView extends Omit<CandidateExplanation, 'verdict'> {
   readonly isLocal: boolean
-  /** `datacenter/rack`. Empty if not configured. */
+  /** The copy's location as `datacenter/rack`; empty if not configured. */
   readonly place: string
   readonly role: string
-  /** Name of the relay to this node. Null for a direct connection. */
+  /** Name of the node that relays queries to this copy; null for a direct connection. */
   readonly via: string | null
-  /** Absent if the copy cannot take the query, or a hint, a price or another strategy decides. */
+  /**
+   * The estimated response time at this copy. Absent if the copy cannot take the query, or if
+   * estimates do not decide the route.
+   */
   readonly estimate?: AnswerEstimate
-  /** `passed-over` marks this node, if it was passed over for the reason of the decision. */
+  /**
+   * Whether the copy was chosen, or why not. `passed-over` is used only for the local node, when it
+   * was not chosen.
+   */
   readonly verdict: CandidateExplanation['verdict'] | 'passed-over'
-  /** One sentence for people. */
+  /** A human-readable sentence that says why the copy was or was not chosen. */
   readonly reason: string
 }
 
-/** Findings from this node's own queries. Other nodes may differ. */
+/**
+ * A routing event that this node observed in its own queries. Other nodes may see different ones.
+ */
 export interface RoutingEventView {
   readonly type:
     | 'peer-ejected'
     | 'peer-returned'
     | 'hotspot-detected'
     | 'hotspot-ended'
-    /** The server behind a PostgreSQL client's session has ended, and another one serves it. */
+    /** A PostgreSQL client's session lost its server, and continues on a different server. */
     | 'session-moved'
-    /** Such a session has ended with its server, because its state could not move. */
+    /**
+     * A PostgreSQL client's session lost its server and ended, because its state could not be
+     * moved.
+     */
     | 'session-lost'
   readonly atWallMs: number
   readonly reason: string
-  /** The ejected or returned peer, or the node that a session has lost; null for a hotspot. */
+  /** The peer that was ejected or readmitted, or that a session lost; null for a hotspot event. */
   readonly peerId: string | null
   /** PeerId of the node at which a moved session continues. */
   readonly movedTo?: string
-  /** The hot database, and `table` if one table is hot; null for an ejection and for a hot node. */
+  /** The database of a hotspot event; null for an ejection, or if the whole node is hot. */
   readonly database: string | null
   readonly table: string | null
 }
 
 /** Reads that stay at a busy local copy, because forwarding them would cost its host more. */
 export interface CheapReadsView {
-  /** The databases with such reads in the last seconds. */
+  /** The databases that had reads too cheap to forward in the last 10 s. */
   readonly databases: readonly string[]
-  /** Null unless such reads have overloaded the host in the last five minutes. */
+  /** The overload that cheap reads caused; null if there was none in the last five minutes. */
   readonly overload: CheapOverloadView | null
 }
 
 /** An overload of the host by reads that are too cheap to forward, while another copy had room. */
 export interface CheapOverloadView {
-  /** The database with most of these reads comes first. */
+  /** The databases whose cheap reads caused the overload, the busiest first. */
   readonly databases: readonly string[]
-  /** The highest rate of these reads during the overload. */
+  /** The peak rate of reads too cheap to forward during the overload. */
   readonly readsPerSecond: number
-  /** Null while the overload lasts. */
+  /** Time since the overload ended; null while it lasts. */
   readonly endedAgoMs: number | null
 }
