@@ -1,15 +1,16 @@
 /**
- * Remembers the peer to which a session or a table was last sent, so that its next query finds its
- * temporary state, cached pages and own writes there. Affinity is a preference: a peer that fails
- * or is overloaded loses it, and the router chooses anew. Sessions leave an overloaded peer one by
- * one, each with its next query; releasing all at once would move them all to the next peer. A
- * session never announces its end, and clients may share its name, so it expires.
+ * Remembers the peer to which each session or table was last routed (a "binding"), so that the next
+ * query finds its temporary state, cached pages and own writes there. A binding is only a
+ * preference: if the peer fails or is overloaded, the router chooses again. Sessions leave an
+ * overloaded peer one at a time, each with its next query, so that they do not all move to the same
+ * peer. Bindings expire, because a session never announces its end.
  *
- * Every operation is O(1). All bindings to a peer share one anchor, so that a failure ends them at
- * once; each is removed when it is bound anew, expires or makes room.
+ * Every operation is O(1). All bindings to a peer share one `Anchor` object, so that a failure
+ * invalidates them all at once. An invalid binding is removed when it is replaced, expires or is
+ * evicted.
  *
- * The order of use is a linked list. The order of a `Map` would do, but reading its first entry
- * skips over the holes left by deletions: 45 µs per binding with 10,000 changing keys.
+ * The LRU order is a linked list. A `Map`'s insertion order would be slower, because reading its
+ * first entry skips the holes left by deletions: 45 µs per binding with 10,000 changing keys.
  */
 import { completeOptions, count, duration, HOUR_MS } from '../../../base/options/core/ranges.ts'
 
@@ -28,10 +29,10 @@ export const AFFINITY_OPTIONS = {
 
 export type AffinityOptions = { readonly [Name in keyof typeof AFFINITY_OPTIONS]: number }
 
-/** Longer keys are not stored, so that long session names cannot fill the memory. */
+/** Maximum length of a session or table key, so that long session names cannot fill the memory. */
 export const affinityKeyLengthMax = 512
 
-/** Shared by all bindings to one peer. */
+/** Shared by all session and table bindings to one peer, so that one flag invalidates them all. */
 interface Anchor {
   readonly peerId: string
   bindings: number
@@ -42,7 +43,7 @@ interface Binding {
   readonly key: string
   readonly anchor: Anchor
   usedAtMs: number
-  /** Neighbours in the order of use. */
+  /** The neighbouring bindings in the least-recently-used list. */
   older: Binding | null
   newer: Binding | null
 }
@@ -59,27 +60,29 @@ export class SessionAffinity {
     this.options = completeOptions('affinity', AFFINITY_OPTIONS, options)
   }
 
-  // --- getters
+  // --- Getters
 
-  /** Bindings in memory, ended ones included. */
+  /** Number of stored bindings, including invalid ones that have not been removed yet. */
   get size(): number {
     return this.#bindings.size
   }
 
-  /** Peers with bindings. */
+  /** Number of peers to which at least one session or table is bound. */
   get peers(): number {
     return this.#anchors.size
   }
 
-  /** PeerId to which `key` is bound, or null. Does not extend the timeout. */
+  /**
+   * Returns the PeerId to which a session or table is bound, or null. Does not renew the binding.
+   */
   peerOf(nowMs: number, key: string): string | null {
     const binding = this.#bindings.get(key)
     return binding !== undefined && this.#isValid(nowMs, binding) ? binding.anchor.peerId : null
   }
 
-  // --- inputs
+  // --- Inputs
 
-  /** The peer failed, left, was ejected or drains: releases its bindings. */
+  /** Invalidates all bindings to a peer that has failed, left, been ejected or is shutting down. */
   handlePeerDown(_nowMs: number, peerId: string): void {
     const anchor = this.#anchors.get(peerId)
     if (anchor === undefined) return
@@ -87,9 +90,9 @@ export class SessionAffinity {
     this.#anchors.delete(peerId)
   }
 
-  // --- commands
+  // --- Commands
 
-  /** Binds `key` to the peer that receives its query. False if the key is too long to store. */
+  /** Binds a session or table to a peer. Returns false if `key` is too long to store. */
   bind(nowMs: number, key: string, peerId: string): boolean {
     if (key.length > affinityKeyLengthMax) return false
     this.#dropExpired(nowMs)
@@ -113,13 +116,13 @@ export class SessionAffinity {
     return true
   }
 
-  // --- inside
+  // --- Private methods
 
   #isValid(nowMs: number, { anchor, usedAtMs }: Binding): boolean {
     return anchor.isHolding && nowMs - usedAtMs < this.options.timeoutMs
   }
 
-  /** The order of use is the order of expiry. */
+  /** Removes invalid bindings from the old end of the LRU list, where expired ones collect. */
   #dropExpired(nowMs: number): void {
     while (this.#oldest !== null && !this.#isValid(nowMs, this.#oldest)) this.#drop(this.#oldest)
   }
@@ -148,12 +151,12 @@ export class SessionAffinity {
   }
 }
 
-/** Key of a table; unique, whatever characters the names contain. */
+/** Returns the binding key of a table. It is unique whatever characters the names contain. */
 export function affinityKeyOf(database: string, table: string): string {
   return `table:${database.length}:${database}:${table}`
 }
 
-/** Key of a client session; never equal to that of a table. */
+/** Returns the binding key of a client session. It never collides with a table's key. */
 export function sessionKeyOf(sessionId: string): string {
   return `session:${sessionId}`
 }

@@ -1,6 +1,6 @@
 /**
- * Sorts the peers that may run a query into tiers. A later tier is used only after all peers of the
- * earlier tiers.
+ * Sorts the peers that may run a query into tiers by health. A peer in a worse tier is tried only
+ * after all peers in the better tiers.
  */
 import { hasLabels, type WantedLabel } from '../../../base/core/labels.ts'
 import { isTooStale } from '../../../databases/copies/core/staleness.ts'
@@ -10,31 +10,40 @@ import type { RoutingOptions } from './options.ts'
 import type { LastResort, PeerView, RouteRequest } from './types.ts'
 
 export interface Tiers {
-  /** Healthy, with a recent load report. */
+  /** Healthy peers with a recent load report. */
   readonly fresh: PeerView[]
-  /** Healthy, with an old or missing load report. They refuse the query if they are overloaded. */
+  /**
+   * Healthy peers with an old or missing load report. If one is overloaded, it refuses the query.
+   */
   readonly stale: PeerView[]
-  /** Far, suspect, still joining, or much slower than the other copies. */
+  /**
+   * Peers that are far away, suspected of failure, still joining, or much slower than the others.
+   */
   readonly degraded: PeerView[]
-  /** Excluded for their errors (feedback/outliers.ts), but better than no peer. */
+  /**
+   * Peers temporarily ejected for their errors (feedback/outliers.ts); used only as a last resort.
+   */
   readonly ejected: PeerView[]
-  /** Used only if the query cannot run here at all. */
+  /** Peers that report an overload. They are used only if no better copy can take the query. */
   readonly overloaded: PeerView[]
-  /** Their reads have failed or have been kept waiting (record/copy-health.ts). */
+  /** Peers at which this node's reads recently failed or stalled (record/copy-health.ts). */
   readonly sick: PeerView[]
-  /** Old data, because the replica has lost its primary or lags: better than no answer. */
+  /** Replicas with old data, because they lag or have lost their primary. They are tried last. */
   readonly orphaned: PeerView[]
 }
 
-/** Requirements of a query; a flat object, because it is read for each of a thousand peers. */
+/**
+ * The conditions that a peer must meet to run a query. The object is flat for speed, because it is
+ * read once for each of up to a thousand peers.
+ */
 export interface Eligibility {
   readonly isWrite: boolean
   readonly pinnedTo: string | null
-  /** The wanted zone. Null for writes, which have only one target. */
+  /** The zone that the query's hint requires; null without that hint, and for writes. */
   readonly zone: string | null
-  /** The wanted labels; null for writes. */
+  /** The node labels that the query's hint requires; null without that hint, and for writes. */
   readonly labels: readonly WantedLabel[] | null
-  /** The allowed lag; null for writes. */
+  /** The maximum replication lag that the query accepts; null without a limit, and for writes. */
   readonly maxStalenessMs: number | null
   readonly inFlightFromHereMax: number
   readonly staleAfterMs: number
@@ -57,8 +66,8 @@ export function eligibilityOf(
 }
 
 /**
- * The tier of a peer, or why it cannot run the query. Numbers instead of names make sorting a
- * thousand peers twice as fast.
+ * A number for each health tier (0–6), and for each reason why a peer cannot run the query. Numbers
+ * make sorting a thousand peers twice as fast as names would.
  */
 const standing = {
   fresh: 0,
@@ -99,7 +108,7 @@ export function standingNumber(peer: PeerView, eligibility: Eligibility): number
     return standing['too-many-in-flight']
   if (peer.isOrphaned === true || peer.isLagging === true) return standing['orphaned']
   if (peer.trouble !== undefined && peer.isSlowed !== true && !isWrite) return standing['sick']
-  // A report of overload expires with its age and then excludes the peer no longer.
+  // Ignore a peer's overload once its load report is too old to trust.
   const isFresh = peer.loadAgeMs !== null && peer.loadAgeMs <= eligibility.staleAfterMs
   if (peer.overloaded && isFresh) return standing['overloaded']
   if (peer.feedback !== null && peer.feedback.ejectedForMs > 0) return standing['ejected']
@@ -113,8 +122,8 @@ export function standingOf(peer: PeerView, eligibility: Eligibility): keyof type
 }
 
 export function tiers(peers: readonly PeerView[], eligibility: Eligibility): Tiers {
-  // Most peers are in the first tier. Overwriting and truncating a copy is faster than growing a
-  // list.
+  // Most peers end up in `fresh`. Overwriting and truncating a copy of the input array is faster
+  // than growing a new array.
   const fresh = peers.slice()
   const stale: PeerView[] = []
   const degraded: PeerView[] = []
@@ -157,12 +166,13 @@ function isForbidden({ refusal }: PeerView, isWrite: boolean): boolean {
 }
 
 /**
- * The tiers that a query may use. `healthy` improves on an overloaded local node, and `answering`
- * on a local copy that is sick or has lost its primary.
+ * Which health tiers of peers a query may use. `healthy`: only healthy peers, for when the local
+ * node is merely overloaded. `answering`: also degraded, ejected and overloaded peers, for when the
+ * local copy is sick or has lost its primary. `any`: every tier.
  */
 export type Wanted = 'healthy' | 'answering' | 'any'
 
-/** Returns the wanted tiers, best first. */
+/** Returns the health tiers that `wanted` allows, best first. */
 export function inOrder(
   { fresh, stale, degraded, ejected, overloaded, sick, orphaned }: Tiers,
   wanted: Wanted,

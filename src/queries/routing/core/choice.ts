@@ -1,4 +1,4 @@
-/** The input of a plan's rules (plan-route.ts), and the order of copies that they work out. */
+/** The input (`Situation`) and the output (`Choice`) of the routing rules in decide.ts. */
 import type { Random } from '../../../base/core/random.ts'
 import type { RoutePrice } from '../../../query-protocol/core/route-explanation.ts'
 import type { Measured } from './estimate/measured.ts'
@@ -18,37 +18,42 @@ export interface Situation {
   readonly nowMs: number
   readonly request: RouteRequest
   readonly local: LocalView
-  /** In any order. Not called for an unexplained query that runs here. */
+  /**
+   * Returns the remote copies, in any order. It is lazy, so that a local query does not pay for it.
+   */
   readonly peers: () => readonly PeerView[]
   readonly random: Random
   readonly options: RoutingOptions
   readonly strategy: RoutingStrategy
-  /** Absent for a forwarded query, and where several servers take writes. */
+  /**
+   * This node's measurements of the copies, for response-time estimates. Absent for a query from a
+   * peer, and for a database with several writable servers.
+   */
   readonly measured?: Measured | undefined
-  /** Whether a copy has lately lacked commits that reads had to see. */
+  /** Whether a copy recently lacked commits that a read had to see. */
   readonly isBehind?: (peerId: string) => boolean
-  /** A copy has refused this read already, because it lacked such commits. */
+  /** True if a copy has already refused this read because it lacked commits the read must see. */
   readonly isDetour?: boolean
-  /** The local copy was slow a moment ago, so it keeps a read only if it has no queue. */
+  /** True if the local copy was recently slow. It then keeps a read only if it has no queue. */
   readonly wasSlow?: boolean
-  /** PeerId of a sick peer that should get this read, to show whether it is well again. */
+  /** PeerId of a sick peer that should get this read, as a test of whether it has recovered. */
   readonly trialAt?: string | null
 }
 
 export interface Choice {
-  /** The peers to ask, the first one first. */
+  /** The peers to try, in failover order. */
   readonly chain: readonly PeerView[]
-  /** The outcome if there is no peer, or none answers. */
+  /** What happens if `chain` is empty or no peer answers: the query runs locally, or is refused. */
   readonly otherwise: 'local' | 'local-overloaded' | RefusalCode
   /** Why the query leaves the local copy; absent if it stays, or leaves only for a price. */
   readonly obstacle?: ObstacleCode
-  /** The state of the local copy, which holds wherever the query runs. */
+  /** The first part of the explanation: the state of the local copy, such as its CPU usage. */
   readonly cause: string
-  /** Continues `cause` with what has led to the first copy. It changes along with that copy. */
+  /** The second part of the explanation, appended to `cause`: why the first copy was chosen. */
   readonly because?: string
-  /** This read stays at the local copy, but an equal one may leave at any moment. */
+  /** True if this read stays local, but an identical read might go to a peer at any moment. */
   readonly mayLeave?: boolean
-  /** The first peer is overloaded too, but better than this node. */
+  /** True if the chosen peer is also overloaded, but still a better choice than this node. */
   readonly isRelief?: boolean
   readonly share?: LoadShare | null
   readonly lastResort?: LastResort | null

@@ -1,21 +1,21 @@
 /**
- * Decides which copies are asked for a query, and in which order.
+ * Decides which copies are tried for a query, and in which order.
  *
- * Local first: running here saves a hop, so without an obstacle (obstacles.ts) no peer is even
- * looked at. Otherwise there are three steps:
+ * The local copy comes first, because it saves a network hop. If nothing speaks against it
+ * (obstacles.ts), the peers are not even examined. Otherwise there are three steps:
  *
- * 1. **Pressure** gives the share of the reads that leaves (pressure.ts).
- * 2. **Health** sorts the peers into tiers (candidates.ts). The obstacle says which tiers are
- *    better than the local copy.
- * 3. **One estimate** of when each copy would answer orders them (order.ts).
+ * 1. **Pressure:** the local load determines what share of the reads goes to peers (pressure.ts).
+ * 2. **Health:** the peers are sorted into tiers (candidates.ts). The reason for leaving the local
+ *    copy determines which tiers are acceptable.
+ * 3. **Estimate:** the copies are ordered by their estimated response time (order.ts).
  *
- * A write runs on the primary of its database, however loaded that is, and warns nobody.
+ * A write always runs on its database's primary, however loaded, and causes no overload warning.
  *
- * A forwarded query runs here or is refused; it is never forwarded again. An overloaded node
- * refuses a share of forwarded reads that grows with its excess: the sender chose by old figures
- * and moves on to its next peer or runs the query itself. Refusing all of them above the threshold
- * would make the senders alternate between flooding this node and leaving it idle. If the sender
- * has no better target, it marks the query as a last resort, and the query runs.
+ * A query from a peer runs here or is refused. It is never forwarded again. An overloaded node
+ * refuses a share of such reads, which grows with its load above the threshold. The sender then
+ * tries its next peer, or runs the query itself. Refusing all of them would make the senders
+ * alternate between flooding this node and leaving it idle. A sender that has no better target
+ * marks the query as a last resort, and then overload is no reason to refuse it.
  */
 import {
   eligibilityOf,
@@ -37,11 +37,11 @@ import type { LoadShare, ObstacleCode, PeerView } from './types.ts'
 export function decide(input: Situation): Choice {
   const { request, local } = input
   const obstacle = findObstacle(request, local) ?? (hasQueue(input) ? QUEUE : null)
-  // The hot path: nothing in it grows with the number of peers.
+  // The common case: run locally. Its cost does not depend on the number of peers.
   if (obstacle === null) return here('local', 'Local node is below its thresholds')
   const { code, reason } = obstacle
   const { localOnly, pinnedTo } = request.hints
-  // Nobody can send a write elsewhere, so an overload is no reason for a warning.
+  // A write can only run on the primary, so run it here without an overload warning.
   if (request.access === 'write' && OBSTACLES[code].otherwise !== null)
     return here('local', `${reason}, but writes to ${request.database} run on its primary`)
   if (request.forwarded) {
@@ -49,7 +49,7 @@ export function decide(input: Situation): Choice {
     const isTaken = mustRun || (code === 'overload' && input.random() >= local.excessRatio)
     return decideHere(input, obstacle, isTaken)
   }
-  // The only copy has nowhere to send a query, so an overload there is no reason for a warning.
+  // If this node has the only copy, run the query here without an overload warning.
   if (code === 'overload' && !input.isDetour && input.peers().every(({ role }) => role === null))
     return here('local', `${reason}, and no other node serves ${request.database}`)
   if (localOnly) return decideHere(input, obstacle, true, ', and the query must run here')
@@ -66,7 +66,9 @@ function here(otherwise: Choice['otherwise'], cause: string): Choice {
   return { chain: [], otherwise, cause }
 }
 
-/** Whether the read would wait behind others, and may leave for that. */
+/**
+ * Whether the read would queue behind other local statements, and may go to a peer to avoid that.
+ */
 function hasQueue(input: Situation): boolean {
   const { request, local, measured, wasSlow } = input
   if (measured === undefined) return false
@@ -77,7 +79,10 @@ function hasQueue(input: Situation): boolean {
   return isFull && choosesByEstimate(input)
 }
 
-/** Runs the query here or refuses it. With `mustRun`, only one that cannot run here is refused. */
+/**
+ * Decides for a query that cannot go to a peer: it runs here or is refused. With `mustRun`, it is
+ * refused only if the local copy cannot run it at all.
+ */
 function decideHere(
   { request, local }: Situation,
   { code, reason }: Obstacle,
@@ -150,14 +155,17 @@ function decideAmongPeers(input: Situation, obstacle: Obstacle): Choice {
   }
 }
 
-/** Whether a read that stays might leave the next time, without news of any peer's health. */
+/**
+ * For a read that stays local, returns whether the next such read might go to a peer even if no
+ * peer's health changes.
+ */
 function mayLeave(code: ObstacleCode, usable: Tiers): boolean {
   const needsHealthy = code === 'slow' || code === 'strain' || code === 'forecast'
   if (!needsHealthy && code !== 'overload' && code !== 'queue') return true
   return inOrder(usable, needsHealthy ? 'healthy' : 'any').some((tier) => tier.length > 0)
 }
 
-/** Says why no peer takes a query that would rather leave. */
+/** Returns a clause that explains why no peer can take a query that should leave this node. */
 function describeLack(code: ObstacleCode, { orphaned }: Tiers): string {
   if (code === 'orphaned') return ', and neither does any other copy'
   const lagging = orphaned.filter(({ isLagging }) => isLagging).map(({ name }) => name)
@@ -166,7 +174,7 @@ function describeLack(code: ObstacleCode, { orphaned }: Tiers): string {
     : ', but no healthy peer can take the query'
 }
 
-/** Returns the wanted peer if it is healthy. Writes have one target, and want no other. */
+/** Returns the peer with the PeerId `wanted` if it is healthy. Always undefined for a write. */
 function healthyPeer(
   { fresh, stale }: Tiers,
   { request }: Situation,

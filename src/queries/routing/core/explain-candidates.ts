@@ -5,8 +5,8 @@ import type { AnswerEstimate, PeerView, RouteRequest } from './types.ts'
 import type { CandidateExplanation } from '../../../query-protocol/core/route-explanation.ts'
 
 /**
- * Sorts in the order of `chain`, then by score, then by name. Peers that are not needed are
- * `spare`.
+ * Returns one explanation per peer, sorted by failover order (`chain`), then score, then name. A
+ * healthy peer that is not in `chain` gets the verdict `spare`.
  */
 export function explainCandidates(
   peers: readonly PeerView[],
@@ -20,7 +20,7 @@ export function explainCandidates(
     readonly request: RouteRequest
     readonly strategy: RoutingStrategy
     readonly context: Omit<RankContext, 'random' | 'places'>
-    /** If present, their totals are the scores. */
+    /** The response-time estimates by PeerId. If given, they replace the strategy's scores. */
     readonly estimates: ReadonlyMap<string, AnswerEstimate> | null
   },
 ): CandidateExplanation[] {
@@ -53,7 +53,7 @@ export function explainCandidates(
     }))
 }
 
-/** Ascending, missing numbers last. */
+/** Sort comparator: ascending, with undefined values last. */
 function compare(a = Infinity, b = Infinity): number {
   return a === b ? 0 : a - b
 }
@@ -71,7 +71,7 @@ function verdictOf(
     case 'stale':
       return 'stale-load'
     case 'orphaned':
-      // A replica that only lags shares the tier of those without a primary.
+      // The tier `orphaned` also holds replicas that merely lag. Report those as too stale.
       return peer.isOrphaned === true ? standing : 'too-stale'
     case 'degraded':
       return peer.isSlowed === true ? 'slow' : standing
@@ -82,7 +82,7 @@ function verdictOf(
   }
 }
 
-/** A latency window without an answer reports Infinity, which is no measurement. */
+/** Returns the peer's latency, or null if it is unmeasured or Infinity (no ping was answered). */
 export function measuredLatencyMs({ latencyMs }: PeerView): number | null {
   return latencyMs !== null && Number.isFinite(latencyMs) ? latencyMs : null
 }

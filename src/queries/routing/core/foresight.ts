@@ -1,13 +1,14 @@
 /**
- * Moves reads away from nodes that expect an overload, this node or its peers. A forecast can be
- * wrong, so it moves a read only where that costs little: to a healthy peer with room that is about
- * as near, as fast and as fresh. Without such a peer, it changes nothing. Extension:
+ * Moves reads away from nodes whose forecast predicts an overload, whether this node or a peer. A
+ * forecast can be wrong, so a read moves only where that costs little: to a healthy peer with spare
+ * CPU that is about as near, as fast and as up to date. Without such a peer, nothing changes. The
+ * share of reads to move is our own extension:
  *
  *     room  = sum over those peers of (2/3 × expected CPU − the peer's CPU, now or expected)
  *     share = room / sum of the expected CPU of all nodes that expect an overload
  *
- * So the peers are not filled beyond two thirds of the expected load, even if all that load were
- * reads and all these nodes moved theirs at once.
+ * So the peers are never filled beyond two thirds of the expected load, even if all that load were
+ * reads and all these nodes moved their reads at once.
  */
 import type { Random } from '../../../base/core/random.ts'
 import type { ExpectedLoad } from '../../../mesh/load/core/types.ts'
@@ -16,19 +17,27 @@ import type { RoutingOptions } from './options.ts'
 import type { LocalView, PeerView, RouteRequest } from './types.ts'
 
 const FILL_RATIO = 2 / 3
-/** Moving a smaller share of the reads made no query faster in `npm run bench -- foresight`. */
+/**
+ * If a forecast would move less than this share of the reads, none move. Smaller shares made no
+ * query faster in `npm run bench -- foresight`.
+ */
 const SHARE_MIN = 0.2
-/** A read may take this much longer at the other node, or else `tieRatio` of its time. */
+/**
+ * A forecast may move a read to a peer where it takes up to this much longer, or up to `tieRatio`
+ * of its duration if that is more.
+ */
 const DETOUR_MS = 5
-/** The other copy may lag by this much more. */
+/** A forecast may move a read only to a copy whose replication lag is at most this much greater. */
 const STALER_MS = 1_000
 
 const NO_PEERS = { degraded: [], ejected: [], overloaded: [], sick: [], orphaned: [] }
 
-/** The figures of a node that expects an overload. */
+/** The latency, query time, lag and forecast of a node that expects an overload. */
 type Relieved = Pick<PeerView, 'latencyMs' | 'serviceMs' | 'lagMs' | 'expected'>
 
-/** Returns the reason for sharing this query ahead of an overload; null if there is none. */
+/**
+ * Returns an explanation if this read may go to a peer because of a forecast overload, else null.
+ */
 export function foreseenOverload(
   { access, hints }: RouteRequest,
   { expectedOverload = null }: LocalView,
@@ -38,7 +47,10 @@ export function foreseenOverload(
   return `The forecast expects an overload here: ${describe(expectedOverload)}`
 }
 
-/** Returns the peers that can take reads of this node ahead of its overload, and their share. */
+/**
+ * For a forecast overload of this node, returns the peers that have room for its reads, and the
+ * share of the reads to send them.
+ */
 export function shareEarly(
   { fresh }: Tiers,
   { expectedOverload = null, serviceMs = null, lagMs }: LocalView,
@@ -54,8 +66,9 @@ export function shareEarly(
 }
 
 /**
- * Moves the peers that expect an overload from the first tier to the second, for the share of the
- * reads that the others have room for. Returns a clause for the explanation, or an empty string.
+ * Demotes the peers that expect an overload from the tier `fresh` to `stale`, modifying `usable`.
+ * It does so at random, for the share of reads that the other peers have room for. Returns a clause
+ * for the route's explanation, or an empty string.
  */
 export function deferExpecting(usable: Tiers, options: RoutingOptions, random: Random): string {
   const { fresh, stale } = usable
@@ -70,7 +83,10 @@ export function deferExpecting(usable: Tiers, options: RoutingOptions, random: R
   return `; the forecast expects an overload at ${later[0]?.name}${others}, so other peers come first`
 }
 
-/** Compares `peers` with the first of `expecting`. */
+/**
+ * Returns the peers that could take reads from the first node in `expecting`, and the share of the
+ * expected load that they have room for.
+ */
 function findRoom(
   peers: readonly PeerView[],
   expecting: readonly Relieved[],

@@ -1,11 +1,10 @@
 /**
- * Decides when a read without an answer is also sent to a second peer (hedged requests; Dean and
- * Barroso, "The Tail at Scale", CACM 2013).
+ * Decides when a read that has no answer yet is also sent to a second peer (hedged requests; Dean
+ * and Barroso, "The Tail at Scale", CACM 2013).
  *
- * A hedge pays off only after the time within which nearly all answers arrive: the p99 of recent
- * answers, or a fixed time if that is shorter. Its budget is a share of the requests, because
- * hedges that multiply under load would make the load worse. A node that is slow with every peer
- * runs out of budget. Queries that may write are never hedged.
+ * The second request is sent after the p99 of recent response times, or after a configured time if
+ * that is shorter. Hedges are limited to a share of all requests, because under load they would
+ * otherwise multiply and add to that load. Queries that may write are never hedged.
  */
 import { completeOptions, count, decimal, duration } from '../../../base/options/core/ranges.ts'
 
@@ -34,11 +33,11 @@ export const HEDGING_OPTIONS = {
 
 export type HedgingOptions = { readonly [Name in keyof typeof HEDGING_OPTIONS]: number }
 
-/** Response times from which the quantile is computed. */
+/** Number of recent response times kept for computing the hedging delay. */
 const TIMES_MAX = 512
-/** Response times needed for the quantile; until then only `afterMs` counts. */
+/** Minimum number of response times for computing the quantile. With fewer, `afterMs` is used. */
 const TIMES_MIN = 64
-/** Answers between two computations of the quantile. */
+/** The quantile of response times is recomputed after this many responses. */
 const RECOMPUTE_AFTER = 64
 
 export class Hedging {
@@ -59,17 +58,19 @@ export class Hedging {
     return this.options.afterMs > 0
   }
 
-  /** Time from the dispatch of a read to its hedge; null without hedging. */
+  /** How long to wait before a read is also sent to a second peer; null if hedging is off. */
   get delayMs(): number | null {
     return this.isOn ? Math.min(this.options.afterMs, this.#quantileMs) : null
   }
 
-  /** A read is sent to a peer. */
+  /**
+   * Records that a read was sent to a peer, which adds a fraction of a token to the hedge budget.
+   */
   handleRequest(): void {
     this.#tokens = Math.min(this.options.tokensMax, this.#tokens + this.options.requestRatio)
   }
 
-  /** A first row arrived, `elapsedMs` after the dispatch of the first attempt. */
+  /** Records a response time: from sending the first attempt until the first row arrived. */
   handleAnswer(elapsedMs: number): void {
     if (!(elapsedMs >= 0 && elapsedMs < Infinity)) return
     this.#timesMs[this.#count % TIMES_MAX] = elapsedMs
@@ -86,9 +87,9 @@ export class Hedging {
     ] as number
   }
 
-  /** Takes a token; if there is none, returns false and the hedge must not be sent. */
+  /** Takes a token from the hedge budget. If it returns false, the hedge must not be sent. */
   tryHedge(): boolean {
-    // Sums of fractions may end just below 1.
+    // Allow for rounding: fractions that should add up to 1 may end just below it.
     if (!this.isOn || this.#tokens < 1 - 1e-9) return false
     this.#tokens = Math.max(0, this.#tokens - 1)
     return true

@@ -1,4 +1,7 @@
-/** Decides whether a session should give up its connection for the copy that a new plan names. */
+/**
+ * Decides whether a PostgreSQL session should keep its server connection, or move to the copy that
+ * routing would choose now.
+ */
 import { isTooStale } from '../../../databases/copies/core/staleness.ts'
 import { eligibilityOf, standingNumber } from './candidates.ts'
 import { choosesByEstimate, estimate } from './estimate/estimate.ts'
@@ -8,26 +11,40 @@ import type { StayReason } from './stay-reasons.ts'
 import type { CopyView } from './types.ts'
 import { whyStays } from './why-stays.ts'
 
-/** A session leaves a peer that has this many times the statements that the planned one would. */
+/**
+ * A session leaves its peer if that peer runs this many times as many statements as the newly
+ * chosen peer would.
+ */
 const CROWDED_RATIO = 2
-/** The time of a read at a copy scatters by about this multiple of itself. */
+/**
+ * The assumed random variation of a read's duration, as a multiple of that duration. A session does
+ * not move to a shorter queue for a smaller gain.
+ */
 const SCATTER_RATIO = 1
 
 export interface HeldCopy {
-  /** The copy that the session reads at. */
+  /** PeerId of the copy to which the session is connected. */
   readonly peerId: string
-  /** Its reason to leave: a shorter queue, a clearly better copy, or any that is planned. */
+  /**
+   * What makes the session move: `queue`, only a much shorter queue; `better`, any clearly better
+   * copy; `any`, whichever copy routing prefers now.
+   */
   readonly leavesFor: 'queue' | 'better' | 'any'
 }
 
 export interface Review {
-  /** `refuse`: no copy may answer, not even the held one. Its placement gives the error. */
+  /** What the session does. `refuse` means that no copy may answer, not even the current one. */
   readonly outcome: 'stay' | 'move' | 'refuse'
-  /** Set if the move rests on the statements that run at this moment, and not on health. */
+  /**
+   * True if the session moves because of the current queue lengths, not because of a copy's health.
+   */
   readonly isForQueue?: boolean
-  /** Set if only a share of such reads leaves, so that another session may get another answer. */
+  /** True if the outcome was drawn at random, so that it must not be reused for other sessions. */
   readonly isByChance?: boolean
-  /** See `Plan.stay`, for the copy that is held. */
+  /**
+   * Why the session's reads are at the local copy or the primary; null if they have moved
+   * elsewhere.
+   */
   readonly stay: StayReason | null
 }
 
@@ -47,7 +64,7 @@ function compare(plan: Plan, input: PlanInput, { peerId, leavesFor }: HeldCopy):
   const stay = whyStays(held, input)
   const { maxStalenessMs } = input.request.hints
   const isTooOld = maxStalenessMs !== null && isTooStale(held, maxStalenessMs)
-  // A copy that is only full or in doubt still serves the sessions that it has.
+  // If routing finds no copy, the session keeps its connection, unless its copy is too stale.
   if (planned === undefined) return { outcome: isTooOld ? 'refuse' : 'stay', stay }
   if (isTooOld || first === input.trialAt) return { outcome: 'move', stay }
   if (leavesFor === 'any' || (leavesFor === 'better' && isPreferred(planned, held, input)))
@@ -64,11 +81,14 @@ function countAt({ peerId }: CopyView, { measured }: PlanInput): number {
   return measured?.statementsAt(peerId).count ?? 0
 }
 
-/** Whether the rules of health prefer the planned copy. */
+/**
+ * Whether the newly chosen copy (`planned`) is preferable to the current one (`held`) by health.
+ */
 function isPreferred(planned: CopyView, held: CopyView, input: PlanInput): boolean {
   const { request, local, options } = input
   if (!('latencyMs' in held)) return true
-  // An overloaded local copy takes a session back at once only if nothing else is running.
+  // A session returns to a still overloaded local copy only if its reads are too cheap to forward,
+  // or if no statement is running at either copy.
   if (!('latencyMs' in planned))
     return (
       (!local.overloaded && !local.strain) ||
@@ -79,7 +99,10 @@ function isPreferred(planned: CopyView, held: CopyView, input: PlanInput): boole
   return standingNumber(planned, eligibility) < standingNumber(held, eligibility)
 }
 
-/** Queues change with every statement, so a session follows only a large difference in them. */
+/**
+ * Whether the estimated gain justifies moving a session to the `planned` copy. Queues change with
+ * every statement, so only a large difference counts.
+ */
 function isWorthMoving(
   planned: CopyView,
   held: CopyView,
@@ -92,12 +115,14 @@ function isWorthMoving(
   const tieMs = tieMsOf(there, input.options)
   const gainMs = here.totalMs - there.totalMs
   const scatterMs = SCATTER_RATIO * (there.queueMs + there.serviceMs)
-  // A short queue may be gone before the session arrives. A lasting one shows at the next review.
+  // The gain must also cover the time to connect, because a short queue may be gone by then.
   if (leavesFor === 'queue')
     return gainMs > Math.max(tieMs, scatterMs) + measured.statementsAt(planned.peerId).connectMs
-  // The plan prefers a free replica to relieve the primary, even without a gain.
+  // Move from the primary to a replica without a queue even if it is no faster, to relieve the
+  // primary.
   if (held.role === 'primary' && there.queueMs <= tieMs) return true
   if (Math.max(here.queueMs, there.queueMs) > tieMs) return gainMs > Math.max(tieMs, scatterMs)
-  // Between the primary and a replica, the plan has allowed for the tie already.
+  // Between the primary and a replica, follow the routing decision, which has already applied the
+  // tie margin. Between two replicas, require a gain above that margin.
   return planned.role !== held.role || gainMs > tieMs
 }

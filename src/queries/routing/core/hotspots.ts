@@ -1,18 +1,16 @@
 /**
- * Finds tables, and whether this node as a whole, that receive more queries than one node should
- * bear: 1,000 queries a second over the last 60 s, until the rate falls below 80 % of that.
+ * Detects hotspots: tables, or this node as a whole, that receive too many queries. By default a
+ * hotspot begins at 1,000 queries a second over 60 s, and ends below 80 % of that rate.
  *
- * Queries count on arrival, wherever they run. This measures the demand, which moving queries away
- * does not change. Counted where they run, a hot table would cool down as soon as its queries move,
- * and heat up again when they return.
+ * Queries are counted where they arrive, not where they run. Otherwise a hot table would cool down
+ * as soon as its queries moved to peers, and heat up again when they returned.
  *
- * The window slides by thirtieths, so a steady rate reads up to 1/30 low, never high. Each
- * thirtieth has its own table of counts (Space-Saving: Metwally et al., "Efficient Computation of
- * Frequent and Top-k Elements in Data Streams", ICDT 2005), so ten thousand tables need no more
- * memory than `tablesMax`. Only the guaranteed part of a count is used, count − error. With N
- * queries in the window, the figure of a table is never above its true count and at most N /
- * tablesMax below it. Nothing is reported hot that is not; with 128 counters at 10,000 queries/s, a
- * hot table may read up to 78/s low.
+ * The sliding window has 30 buckets, so a steady rate reads up to 1/30 too low, and never too high.
+ * Each bucket counts at most `tablesMax` tables, with the Space-Saving algorithm (Metwally et al.,
+ * "Efficient Computation of Frequent and Top-k Elements in Data Streams", ICDT 2005). Only the
+ * guaranteed part of a count is used: count − error. With N queries in the window, a table's count
+ * is never too high, and at most N / tablesMax too low. So there are no false hotspots. With 128
+ * counters at 10,000 queries/s, a hot table's rate may read up to 78/s too low.
  */
 import { MeshError } from '../../../base/errors.ts'
 import {
@@ -69,13 +67,15 @@ export function parseHotspotOptions(input: Readonly<Partial<HotspotOptions>> = {
 
 export interface HotspotInput {
   readonly database: string
-  /** Distinct names. Empty if unknown: the query then counts for the table `null`. */
+  /**
+   * The distinct tables that the query uses. If empty, the query is counted under the table `null`.
+   */
   readonly tables: readonly string[]
 }
 
 export type HotspotSubject =
   | { readonly scope: 'node' }
-  /** `table` is null for queries whose tables are unknown. */
+  /** A hot table. `table` is null for a database's queries whose tables are unknown. */
   | { readonly scope: 'table'; readonly database: string; readonly table: string | null }
 
 export type HotspotEffect = {
@@ -85,7 +85,7 @@ export type HotspotEffect = {
 }
 
 const bucketCount = 30
-/** Further tables of a query are not counted; bounds the work that a client's SQL can cause. */
+/** Maximum number of tables counted for one query, which limits the work that its SQL can cause. */
 const tablesPerQueryMax = 16
 const nameLengthMax = 512
 
@@ -95,13 +95,13 @@ interface Total {
   isHot: boolean
 }
 
-/** One thirtieth of the window: Space-Saving by subject key. */
+/** The per-table query counts for one thirtieth of the sliding window (Space-Saving algorithm). */
 class Bucket {
   readonly #indices = new Map<string, number>()
   readonly #keys: string[] = []
   readonly #counts: Float64Array
   readonly #errors: Float64Array
-  /** Number of queries. */
+  /** Number of queries that arrived during this bucket's time. */
   arrivals = 0
 
   constructor(tablesMax: number) {
@@ -110,8 +110,8 @@ class Bucket {
   }
 
   /**
-   * Returns the key that was evicted, if any, with its guaranteed count. O(1), or O(tablesMax) if
-   * one is evicted.
+   * Counts one query for `key`. If the bucket is full, evicts the key with the lowest count, and
+   * returns it with its guaranteed count. O(1), or O(tablesMax) with an eviction.
    */
   increment(key: string): { readonly key: string; readonly guaranteed: number } | null {
     const index = this.#indices.get(key)
@@ -136,7 +136,7 @@ class Bucket {
     return evicted
   }
 
-  /** Each key with its guaranteed count. */
+  /** Yields each key with a lower bound of its count: the count minus its possible error. */
   *guaranteed(): Generator<readonly [string, number]> {
     for (let i = 0; i < this.#keys.length; i++)
       yield [this.#keys[i] as string, (this.#counts[i] as number) - (this.#errors[i] as number)]
@@ -162,7 +162,7 @@ export class Hotspots {
   readonly #buckets: Bucket[]
   /** Number of the current bucket: nowMs / bucketMs, rounded down. */
   #current = -Infinity
-  /** Counts over the whole window, by key. */
+  /** The query count of each table over the whole sliding window. */
   readonly #totals = new Map<string, Total>()
   readonly #node: Total = { subject: { scope: 'node' }, count: 0, isHot: false }
   #hot = 0
@@ -172,28 +172,29 @@ export class Hotspots {
   constructor(options: Readonly<Partial<HotspotOptions>> = {}) {
     this.options = parseHotspotOptions(options)
     const { windowMs } = this.options
-    // Whole milliseconds, so that a deadline at the start of a bucket lies in it despite rounding.
+    // Round the bucket length to whole milliseconds, so that a timer set for the start of a bucket
+    // cannot fall into the previous one through floating-point error.
     this.#bucketMs = Math.ceil(windowMs / bucketCount)
     this.#buckets = Array.from({ length: bucketCount }, () => new Bucket(this.options.tablesMax))
   }
 
-  // --- getters
+  // --- Getters
 
   get nodeRatePerSecond(): number {
     return this.#rate(this.#node.count)
   }
 
-  /** Tables counted in the window; at most 30 × tablesMax. */
+  /** Number of tables that have a count in the sliding window; at most 30 × tablesMax. */
   get tablesTracked(): number {
     return this.#totals.size
   }
 
-  /** `table` is null for queries whose tables are unknown. */
+  /** Whether a table is a hotspot. Pass null as `table` for queries whose tables are unknown. */
   isHot(database: string, table: string | null): boolean {
     return this.#totals.get(keyOf(database, table))?.isHot ?? false
   }
 
-  /** Rate as of the last query or slide; never above the true rate. */
+  /** Returns a table's query rate as of the last update. It never exceeds the true rate. */
   ratePerSecond(database: string, table: string | null): number {
     return this.#rate(this.#totals.get(keyOf(database, table))?.count ?? 0)
   }
@@ -210,8 +211,9 @@ export class Hotspots {
   }
 
   /**
-   * Share, 0–1, of a table's queries that should run on other copies; 0 unless the table is hot. It
-   * starts at 0 and grows with the excess. Extension:
+   * Returns the share, 0–1, of a table's queries that should run on other copies; 0 unless the
+   * table is hot. The share grows with the rate above the threshold. The formula is our own
+   * extension:
    *
    *     min(1 − threshold / rate, copies / (copies + 1), shareToMoveMax)
    */
@@ -225,9 +227,9 @@ export class Hotspots {
     )
   }
 
-  // --- inputs
+  // --- Inputs
 
-  /** A query has arrived. */
+  /** Counts a query for this node and for its tables. Returns the hotspots that began or ended. */
   handleQuery(nowMs: number, { database, tables }: HotspotInput): HotspotEffect[] {
     const effects = this.#slide(nowMs)
     const bucket = this.#bucketAt(this.#current)
@@ -241,9 +243,11 @@ export class Hotspots {
     return effects
   }
 
-  // --- time
+  // --- Timers
 
-  /** Null while nothing is hot; the window then slides with the next query. */
+  /**
+   * Returns when the window must next slide. Null while nothing is hot: the next query slides it.
+   */
   nextDeadlineMs(): number | null {
     return this.#deadlines.nextMs()
   }
@@ -255,7 +259,7 @@ export class Hotspots {
     return effects
   }
 
-  // --- inside
+  // --- Private methods
 
   #count(bucket: Bucket, database: string, table: string | null, effects: HotspotEffect[]): void {
     if (database.length + (table ?? '').length > nameLengthMax) return
@@ -308,11 +312,11 @@ export class Hotspots {
     if (total.count <= 0) this.#totals.delete(key)
   }
 
-  /** Drops the buckets that left the window. */
+  /** Advances the sliding window to `nowMs`, and drops the buckets that have fallen out of it. */
   #slide(nowMs: number): HotspotEffect[] {
     const effects: HotspotEffect[] = []
     const now = Math.floor(nowMs / this.#bucketMs)
-    // If the clock steps back, the current bucket goes on.
+    // If the clock has gone backwards, keep using the current bucket.
     if (now <= this.#current) return effects
     const passed = Math.min(bucketCount, now - this.#current)
     for (let i = 0; i < passed; i++) this.#expire(this.#bucketAt(now - i), effects)
@@ -340,7 +344,7 @@ export class Hotspots {
   }
 }
 
-/** The key of an unknown table differs from that of any name. */
+/** Returns the map key of a table. The key for `null` (unknown) cannot collide with a real name. */
 function keyOf(database: string, table: string | null): string {
   return table === null ? `-${database}` : `+${database.length}:${database}:${table}`
 }

@@ -1,4 +1,4 @@
-/** The reasons not to run a query on the local copy, and what follows from each. */
+/** The reasons not to run a query on the local copy ("obstacles"), and how routing handles each. */
 import { hasLabels } from '../../../base/core/labels.ts'
 import { isTooStale } from '../../../databases/copies/core/staleness.ts'
 import { describeTrouble, type Trouble } from '../../../databases/copies/core/trouble.ts'
@@ -8,15 +8,24 @@ import { foreseenOverload } from './foresight.ts'
 import type { LocalView, ObstacleCode, RefusalCode, RouteRequest } from './types.ts'
 
 export interface ObstacleRule {
-  /** The peers that are better than the local copy. */
+  /** The health tiers of peers that are preferable to the local copy when this obstacle applies. */
   readonly wanted: Wanted
-  /** The local copy competes with them on equal terms, as a reserve, or not at all. */
+  /**
+   * How the local copy competes with the peers: on `equal` terms, as a `reserve` that must be much
+   * faster to win, or not at all (`out`).
+   */
   readonly local: 'equal' | 'reserve' | 'out'
-  /** How the query runs here if no peer takes it; null if it cannot run here. */
+  /** How the query runs locally if no peer takes it; null if it cannot run locally at all. */
   readonly otherwise: 'local' | 'local-overloaded' | null
-  /** The error for a query that may not leave, or that a peer has sent; absent if that one runs. */
+  /**
+   * The error code if this obstacle makes the node refuse a query, such as one that a peer sent. If
+   * absent, the query runs locally when that is possible.
+   */
   readonly refusal?: RefusalCode
-  /** The node or its copy is unfit. Other queries leave by design, such as writes. */
+  /**
+   * True if the obstacle is a problem of this node or its copy, rather than normal routing such as
+   * sending a write to the primary.
+   */
   readonly isShortage?: true
 }
 
@@ -25,15 +34,18 @@ const GIVES_WAY = { wanted: 'healthy', local: 'out', otherwise: 'local' } as con
 const UNFIT = { ...GIVES_WAY, isShortage: true } as const
 
 export const OBSTACLES: Readonly<Record<ObstacleCode, ObstacleRule>> = {
-  /** The query needs another copy: the primary, a zone, a label, or any copy at all. */
+  /**
+   * The query needs a different copy: it is a write, has a zone or label hint, or there is none
+   * here.
+   */
   'wrong-copy': CANNOT_RUN,
   'not-ready': { ...CANNOT_RUN, isShortage: true },
   'too-stale': { ...CANNOT_RUN, refusal: 'ERR_TOO_STALE' },
-  /** The node stops, and has accepted this query before. */
+  /** The node is shutting down, but accepted this query before the shutdown began. */
   draining: { ...GIVES_WAY, refusal: 'ERR_DRAINING' },
-  /** The copy fails reads, or keeps them waiting (record/copy-health.ts). */
+  /** The local copy recently failed or stalled reads (record/copy-health.ts). */
   sick: { ...UNFIT, wanted: 'answering', refusal: 'ERR_OVERLOADED' },
-  /** The copy has lost its primary. */
+  /** The local replica has lost contact with its primary. */
   orphaned: { ...UNFIT, wanted: 'answering' },
   overload: {
     ...UNFIT,
@@ -41,27 +53,32 @@ export const OBSTACLES: Readonly<Record<ObstacleCode, ObstacleRule>> = {
     otherwise: 'local-overloaded',
     refusal: 'ERR_OVERLOADED',
   },
-  /** The first moments of an overload (mesh/load/core/strain.ts). */
+  /**
+   * A CPU burst that has not yet lasted long enough to be an overload (mesh/load/core/strain.ts).
+   */
   strain: { ...UNFIT, local: 'reserve' },
-  /** The copy answers several times as slowly as another one. */
+  /** The local copy answers several times more slowly than a different copy. */
   slow: { ...UNFIT, local: 'equal' },
-  /** A hint, a session or a hot table prefers another copy. */
+  /** A hint, the session's affinity or a hotspot asks for a different copy. */
   preference: GIVES_WAY,
   forecast: GIVES_WAY,
-  /** The read would wait for a core. */
+  /** All local cores are busy with statements, so the read would have to wait. */
   queue: { ...UNFIT, local: 'equal' },
 }
 
 export interface Obstacle {
   readonly code: ObstacleCode
   readonly reason: string
-  /** PeerId of the node in the reason; its name is known only once the peers are looked at. */
+  /** PeerId of the node where the session last wrote. Its name is added to `reason` later. */
   readonly wroteOn?: string
 }
 
 export const QUEUE: Obstacle = { code: 'queue', reason: 'Local reads have had to queue' }
 
-/** Returns the first obstacle that applies, except `QUEUE`; null if there is none. */
+/**
+ * Returns the first reason not to run the query locally, or null. It does not check for a local
+ * queue: the caller does.
+ */
 export function findObstacle(request: RouteRequest, local: LocalView): Obstacle | null {
   const { database, access, forwarded, hints } = request
   const isWrite = access === 'write'

@@ -129,8 +129,9 @@ export const ROUTING_OPTIONS = {
 }
 
 /**
- * Weights, ties and limits of a routing decision; a name that ends in `Ms` is in milliseconds.
- * docs/ROUTING-OPTIONS.md explains each under `routing.choice` and `routing.adaptive`.
+ * The weights, tie margins and limits of a routing decision. A name that ends in `Ms` is in
+ * milliseconds. docs/ROUTING-OPTIONS.md explains each under `routing.choice` and
+ * `routing.adaptive`.
  */
 export type RoutingOptions = { readonly [Name in keyof typeof ROUTING_OPTIONS]: number }
 

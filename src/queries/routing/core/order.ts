@@ -1,9 +1,9 @@
 /**
- * Orders the copies that health has left for a query, and says why the first one is first.
+ * Puts the eligible copies for a query in order, and explains why the first one was chosen.
  *
- * The default strategy goes by the estimates. Any other chooses among the healthy peers by its own
- * rule, and leaves two questions to the estimates: whether a slow local copy keeps a read, and
- * whether an overloaded peer relieves an overloaded node.
+ * The default strategy orders by estimated response time. Any other strategy chooses among the
+ * healthy peers by its own rule. Even then, the estimates decide whether a slow local copy keeps a
+ * read, and whether an overloaded node sends it to a peer that is also overloaded.
  */
 import { inOrder, type Tiers, type Wanted } from './candidates.ts'
 import { withFirst, type Situation } from './choice.ts'
@@ -17,16 +17,20 @@ import type { CopyView, PeerView } from './types.ts'
 
 export interface Contest extends Pick<ObstacleRule, 'wanted' | 'local'> {
   readonly usable: Tiers
-  /** The peer of the session, or one that is due for a trial. It goes before all others. */
+  /**
+   * A peer that must be tried first: the session's own peer, or a sick one that is due for a test.
+   */
   readonly first: PeerView | undefined
-  /** `first`, or else the peer that has the query's tables in memory. */
+  /**
+   * The same peer as `first` if that is set; otherwise the peer with the query's tables in memory.
+   */
   readonly warm: PeerView | undefined
 }
 
 export interface Ordered {
-  /** Empty if the read stays, or no peer can take it. */
+  /** The peers to try, in order. Empty if the read stays local, or if no peer can take it. */
   readonly chain: readonly PeerView[]
-  /** A clause for the reason; empty if the choice needs none. */
+  /** A clause for the route's explanation that says why the first copy won; may be empty. */
   readonly because: string
 }
 
@@ -36,7 +40,7 @@ export function order(contest: Contest, situation: Situation): Ordered {
   const leading = (chain: readonly PeerView[], first: PeerView | undefined): readonly PeerView[] =>
     (first === undefined ? chain : withFirst(first, chain)).slice(0, places)
   const measured = measuredOf(situation)
-  // A program's own strategy may have the default's name.
+  // Compare by identity, because a custom strategy may have the same name as the default one.
   const isDefault = strategy === nearest
   const hasChoice = bestTierOf(contest.usable, contest.wanted).length > 0
   const ranked = (): Ordered => ({
@@ -73,8 +77,8 @@ function byEstimates(
 }
 
 /**
- * The strategy chooses in the best tier that has peers. Those of later tiers follow by score, so
- * that they take no turn of its cursor.
+ * Orders the peers with the configured strategy. Only the best non-empty health tier goes through
+ * `rank`. Worse tiers follow by score, so that they do not advance a round-robin position.
  */
 function byStrategy(
   { usable, wanted }: Contest,
@@ -102,22 +106,25 @@ function fieldOf(contest: Contest, situation: Situation, { questionMs }: Measure
   const { stale, degraded, overloaded } = contest.usable
   const isSound = (peer: PeerView): boolean => peer.state === 'alive' && peer.isSlowed !== true
   const preferred = new Set<CopyView>(bestTierOf(contest.usable, contest.wanted))
-  // Beside a healthy peer, a slow one competes with its measured slowness, and so helps in a flood.
+  // If there is a healthy peer, let slow peers compete too. Their estimates include their slowness,
+  // so they get reads only when the healthy peers are very busy.
   if (contest.usable.fresh.length > 0)
     for (const peer of degraded) if (peer.status === 'healthy') preferred.add(peer)
-  // The primary's distance is no fault if a replica's question has to take the same way.
+  // Let a distant primary compete, because a read at a replica would also need a round trip to the
+  // primary, to fetch its position.
   if (questionMs > 0 && contest.wanted === 'any')
     for (const peer of [...stale, ...degraded])
       if (peer.role === 'primary' && !peer.overloaded && isSound(peer)) preferred.add(peer)
   if (contest.local === 'equal' || (contest.local === 'reserve' && preferred.size === 0))
     preferred.add(local)
-  // A peer still counts as overloaded for some seconds after its load has gone.
+  // Include peers that are still marked as overloaded, but whose load has already fallen.
   for (const peer of overloaded) if (peer.isCalm === true && isSound(peer)) preferred.add(peer)
   const others: CopyView[] = [...stale, ...degraded, ...overloaded].filter(
     ({ state }) => state === 'alive',
   )
   if (contest.local === 'reserve') others.push(local)
-  // A copy in a drill would prove quick, which must not undo its simulated overload.
+  // Do not use a copy in a drill (a simulated overload) as a reserve. It is really fast, so it
+  // would win, and the drill would move no reads.
   const heedsDrills = [...preferred].some((copy) => !copy.overloaded)
   const reserves = others.filter(
     (copy) => !preferred.has(copy) && !(heedsDrills && copy.overloaded && copy.isInDrill === true),
@@ -125,7 +132,10 @@ function fieldOf(contest: Contest, situation: Situation, { questionMs }: Measure
   return { preferred: [...preferred], reserves }
 }
 
-/** Compares the first copy with the one that a user would have expected in its place. */
+/**
+ * Returns a clause that compares the chosen copy's estimated time with that of the copy a user
+ * would have expected, such as the local or a nearer one.
+ */
 function describe({ first, others }: Soonest, { reserves }: Field, { local }: Situation): string {
   const isSpecial = first.copy === local || reserves.includes(first.copy)
   const rival =

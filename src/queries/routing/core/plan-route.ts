@@ -1,9 +1,10 @@
 /**
- * Plans where a request runs: the copies in order, what they must have, and the reason. Queries,
- * sessions and `db:explain-route` all take this plan as it is. It depends only on its input.
+ * Computes the routing decision ("plan") for a request: the copies to try in order, the consistency
+ * level that they must meet, and an explanation. It is a pure function of its input. Queries,
+ * PostgreSQL sessions and `db:explain-route` all use it.
  *
- * decide.ts orders the copies. Where nodes state prices, a cheaper copy nearby then goes first
- * (price/cheapest.ts).
+ * decide.ts orders the copies. If nodes have prices, a cheaper copy nearby is then moved to the
+ * front (price/cheapest.ts).
  */
 import type { ReadLevel } from '../../../base/core/consistency.ts'
 import { eligibilityOf, inOrder, tiers } from './candidates.ts'
@@ -19,20 +20,29 @@ import type { AnswerEstimate, Decision, Explanation } from './types.ts'
 import { whyStays } from './why-stays.ts'
 
 export interface PlanInput extends Situation {
-  /** The read's consistency. Default `eventual`. */
+  /** The read's consistency level. Default: `eventual`. */
   readonly level?: ReadLevel
-  /** Absent where prices play no part. */
+  /** The input for routing by price; absent if prices are ignored. */
   readonly pricing?: Pricing | undefined
-  /** Fill `explanation.candidates`; an empty list costs nothing. */
+  /**
+   * Whether to explain every copy in `explanation.candidates`. Off by default, as it costs time.
+   */
   readonly explain?: boolean
 }
 
 export type Plan = Decision & {
-  /** Why the read runs at the local copy or the primary; null if it moves, and for a write. */
+  /**
+   * Why the read runs at the local copy or the primary; null if it goes elsewhere, or is a write.
+   */
   readonly stay: StayReason | null
-  /** Whether such requests may run elsewhere than at a local primary, which takes the writes. */
+  /**
+   * Whether requests like this one may run somewhere other than a local primary. If so, a session's
+   * reads and writes may need different servers.
+   */
   readonly isSplit: boolean
-  /** A copy answers only once it has the position that this level requires. */
+  /**
+   * The read's consistency level. A copy may answer only once it has the commits that it requires.
+   */
   readonly level: ReadLevel
 }
 
@@ -69,7 +79,9 @@ export function planRoute(input: PlanInput): Plan {
     : { kind: otherwise, stay, isSplit, level, lastResort, explanation }
 }
 
-/** Returns the PeerId of the copy that is asked first; null for a refusal. */
+/**
+ * Returns the PeerId of the first copy to try, which may be this node; null if the plan refuses.
+ */
 export function firstOf(plan: Plan, selfPeerId: string): string | null {
   if (plan.kind === 'refuse') return null
   return plan.kind === 'forward' ? (plan.chain[0] as string) : selfPeerId
@@ -81,7 +93,10 @@ function choose(input: PlanInput): Choice {
   return (input.pricing && byPrice(usual, input, input.pricing)) ?? usual
 }
 
-/** Explains a route at a node that lists its servers, where the lack of a copy is no news. */
+/**
+ * Returns the explanation for a node that connects directly to PostgreSQL servers. The usual text
+ * would only say that the node has no local copy.
+ */
 function causeAmongServers({ request }: PlanInput, stay: StayReason | null): string {
   if (request.access === 'write') return `Writes to ${request.database} go to its primary`
   return stay === null ? 'A replica may answer the read' : stayText(stay)

@@ -1,9 +1,9 @@
 /**
- * The share of its reads that an overloaded node sends to the other copies.
+ * Computes the share of its reads that an overloaded node sends to other copies.
  *
- * It gives away a share that grows with its excess over the threshold. Sending all reads at once
- * would move the overload to the peers, which would send it back, and the mesh would oscillate. A
- * share that follows the excess settles where load and threshold meet. Extension:
+ * The share grows with the load above the threshold. Sending all reads at once would move the
+ * overload to the peers, which would send it back, and the mesh would oscillate. With a gradual
+ * share, the load settles near the threshold. The formula is our own extension:
  *
  *     excess = max over CPU and memory of (percent − threshold) / (100 − threshold), within 0–1
  *     share  = shareMin + (1 − shareMin) × min(1, excess / shareFullAt)
@@ -20,8 +20,8 @@ export interface LoadLevels {
 }
 
 /**
- * Position of the load, 0–1, between its threshold and 100 %; the higher one of CPU and memory. A
- * node that is below its thresholds but still counts as overloaded (hysteresis) has 0.
+ * Returns how far the load is above its threshold: 0 at or below the threshold, and 1 at 100 %
+ * usage. The higher of CPU and memory counts.
  */
 export function excessRatio(load: LoadLevels, thresholds: LoadLevels): number {
   return Math.max(
@@ -35,7 +35,10 @@ function excessOf(percent: number, thresholdPercent: number): number {
   return Math.min(1, Math.max(0, (percent - thresholdPercent) / (100 - thresholdPercent)))
 }
 
-/** `shareMin` at the threshold, rising linearly to 1 at an excess of `shareFullAt`. */
+/**
+ * Returns the share of reads to forward: `shareMin` at the threshold, rising linearly to 1 when
+ * `excess` reaches `shareFullAt`.
+ */
 export function forwardedRatio(
   excess: number,
   { shareMin, shareFullAt }: Pick<RoutingOptions, 'shareMin' | 'shareFullAt'>,
@@ -43,7 +46,7 @@ export function forwardedRatio(
   return shareMin + (1 - shareMin) * Math.min(1, Math.max(0, excess) / shareFullAt)
 }
 
-/** Returns the share of the reads that leaves for an obstacle; null if it is no matter of load. */
+/** Returns the share of reads to send to peers during an overload or CPU burst; otherwise null. */
 export function shareThatLeaves(
   code: ObstacleCode,
   local: LocalView,

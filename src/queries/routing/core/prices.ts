@@ -1,15 +1,15 @@
 /**
- * The prices that members state in their records, all in one currency. Any member's prices are
- * `record.prices`, this node's included. Null always means "not stated", never "free".
+ * Looks up the prices that members announce in their records, all in one currency. A null price
+ * always means "not stated", never "free".
  */
 import type { MemberRecord } from '../../../mesh/membership/core/types.ts'
 
 export type { Prices } from '../../../mesh/membership/core/prices.ts'
 
-/** Clouds bill by the binary gigabyte. */
+/** Bytes per gigabyte for prices: cloud providers bill by the binary gigabyte. */
 export const GB_BYTES = 2 ** 30
 
-/** A member record, or a view of the router, as far as it concerns prices. */
+/** The fields of a node that determine its prices. */
 export type PricedNode = Pick<MemberRecord, 'datacenter' | 'prices'>
 
 /** The price of a GB that a node sends to a datacenter. Traffic within a datacenter is free. */

@@ -1,20 +1,22 @@
 /**
- * Decides whether a query goes to its copies again after a connection to them broke, and when. The
- * copy is often well: a restarting node replaces its connections, and networks drop some.
+ * Decides whether and when to retry a query after the connection to its copy broke. The copy is
+ * often fine: a restarting node replaces its connections, and networks drop some.
  *
- * Only for queries that may run twice or have not started. The pauses double, and each try takes a
- * token of the retry budget, so a lost copy with many clients gets few tries.
+ * Use it only for queries that are safe to run twice or have not started. The pause doubles with
+ * each retry, and each retry takes a token from the retry budget, so that a dead copy with many
+ * clients is not flooded.
  */
 import type { RetryBudget } from './retry-budget.ts'
 
 /**
- * After a read broke this many connections no node gets it again: the read may be what broke them.
+ * A read is not retried once this many connections have broken while carrying it, because the read
+ * itself may be crashing the nodes.
  */
 export const BREAKS_MAX = 2
 const FIRST_PAUSE_MS = 50
-/** Longest time for all tries of a query. A copy that is gone for longer has failed. */
+/** Maximum total time for a query's reconnect attempts. After that, the copy counts as failed. */
 export const RECONNECT_MS_MAX = 3_000
-/** Share of the query's remaining time for its tries; the last one needs time for the answer. */
+/** Share of a query's remaining time that reconnecting may use. The rest is left for running it. */
 const TIME_SHARE = 0.25
 
 export class ReconnectTries {
@@ -23,15 +25,15 @@ export class ReconnectTries {
   #pauseMs = FIRST_PAUSE_MS
   #breaks = 0
 
-  /** Starts when the first try has failed. */
+  /** Create it when the query's first attempt has failed. */
   constructor(nowMs: number, deadlineMs: number, budget: Pick<RetryBudget, 'tryRetry'>) {
     this.#budget = budget
     this.#untilMs = nowMs + Math.min(RECONNECT_MS_MAX, TIME_SHARE * (deadlineMs - nowMs))
   }
 
   /**
-   * Returns the pause before the next try, or null if the query must fail. `breaks`: connections
-   * that broke in the last try while they carried the query.
+   * Returns the pause before the next retry, or null if the query must fail. `breaks` is the number
+   * of connections that broke during the last attempt while they carried the query.
    */
   handleFailure(nowMs: number, breaks: number): number | null {
     this.#breaks += breaks

@@ -1,4 +1,4 @@
-/** Says why a query is refused that neither this node nor any peer can run. */
+/** Chooses the error code and message for a query that neither this node nor any peer can run. */
 import { standingOf, type Eligibility } from './candidates.ts'
 import type { Situation } from './choice.ts'
 import { OBSTACLES, type Obstacle } from './obstacles.ts'

@@ -1,8 +1,8 @@
 /**
- * Limits the retries of a node: a token bucket, shared by all its queries, that earns 20 % of the
- * requests and 10 tokens a second (after Finagle's RetryBudget, `percentCanRetry` and
- * `minRetriesPerSec`). While one peer fails, every query may move on; while everything fails,
- * retries add at most a fifth to the load.
+ * Limits a node's retries with a token bucket that all its queries share. By default it earns 0.2
+ * tokens per request and 10 tokens per second (after Finagle's RetryBudget, `percentCanRetry` and
+ * `minRetriesPerSec`). When one peer fails, its queries can fail over. When everything fails,
+ * retries add only about a fifth to the load.
  */
 import { completeOptions, count, decimal, rate } from '../../../base/options/core/ranges.ts'
 
@@ -34,7 +34,7 @@ export class RetryBudget {
   /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
   constructor(options: Readonly<Partial<RetryBudgetOptions>> = {}) {
     this.options = completeOptions('retryBudget', RETRY_BUDGET_OPTIONS, options)
-    // One second's worth, so that a query can be retried right after the start.
+    // Start with one second's worth of tokens, so that a query can be retried right after start-up.
     this.#tokens = Math.min(this.options.tokensMax, this.options.perSecond)
   }
 
@@ -42,10 +42,10 @@ export class RetryBudget {
     this.#fill(nowMs, this.options.requestRatio)
   }
 
-  /** Takes a token; if there is none, returns false and the retry must not be sent. */
+  /** Takes a token from the retry budget. If it returns false, the retry must not be sent. */
   tryRetry(nowMs: number): boolean {
     this.#fill(nowMs, 0)
-    // Sums of fractions may end just below 1, but 5 × 0.2 must allow one retry.
+    // Allow for rounding: 5 × 0.2 tokens must permit one retry, even if the sum is just below 1.
     if (this.#tokens < 1 - 1e-9) return false
     this.#tokens = Math.max(0, this.#tokens - 1)
     return true

@@ -1,4 +1,6 @@
-/** Why a read ran at the primary or at the local copy, and what would let it move. */
+/**
+ * The reasons why a read stayed at the primary or the local copy, each with advice for the user.
+ */
 export const STAY_REASONS = {
   'has-room': {
     reason: 'the server was not busy, or the strategy chose it',

@@ -1,4 +1,4 @@
-/** The input of the router, its view of the mesh, and its decisions. */
+/** The types of the router's input (a request, and views of the copies) and of its decisions. */
 import type { Labels } from '../../../base/core/labels.ts'
 import type { Priority } from '../../../base/core/priority.ts'
 import type { Trouble } from '../../../databases/copies/core/trouble.ts'
@@ -15,19 +15,23 @@ import type { Prices } from './prices.ts'
 
 export interface RouteRequest {
   readonly database: string
-  /** `unknown`: not parsed here. The node that runs it decides, and a replica refuses a write. */
+  /** Whether the query reads or writes. If `unknown`, the node that runs it classifies it. */
   readonly access: 'read' | 'write' | 'unknown'
   readonly priority: Priority
-  /** Another node forwarded this query: run it or refuse it (hop limit 1). */
+  /** True if a peer forwarded this query. It must run here or be refused, never forwarded again. */
   readonly forwarded: boolean
-  /** The forwarding node has no better target, so overload is no reason to refuse. */
+  /**
+   * True if the forwarding peer has no better target, so this node must not refuse for overload.
+   */
   readonly lastResort: boolean
   readonly hints: RouteHints
-  /** The read's usual time; 0 if a move would cost more, and Infinity if it is unknown. */
+  /**
+   * The read's usual duration; 0 if it is too cheap to be worth moving, and Infinity if unknown.
+   */
   readonly costMs?: number | undefined
-  /** Present for a transaction: the number of statements that its session's last ones had. */
+  /** For a transaction: its expected number of statements, judged by the session's earlier ones. */
   readonly statements?: number | undefined
-  /** The read belongs to the share that leaves because its table is a hotspot. */
+  /** True if this read was picked to go to a different copy, because its table is a hotspot. */
   readonly isHot?: boolean | undefined
 }
 
@@ -37,13 +41,21 @@ export interface Site {
   readonly rack: string
 }
 
-/** Experience of this node with a peer, from queries and probes (feedback/feedback.ts). */
+/**
+ * What this node has learned about a peer from its own queries and probes (feedback/feedback.ts).
+ */
 export interface PeerFeedback {
-  /** Peak-sensitive response time, decayed to now; null before the first answer. */
+  /**
+   * Moving average of the peer's response time, which jumps to peaks and decays over time; null
+   * before the first response.
+   */
   readonly peakEwmaMs: number | null
-  /** The part of `peakEwmaMs` that refusals and broken queries have added since the last answer. */
+  /**
+   * The part of `peakEwmaMs` that is a penalty for refused or broken queries since the last
+   * response.
+   */
   readonly penaltyMs?: number
-  /** Latest usable probe. */
+  /** The result of the latest probe of the peer; null if there is no usable one. */
   readonly probe: {
     readonly inFlight: number
     readonly latencyMs: number
@@ -51,7 +63,7 @@ export interface PeerFeedback {
   } | null
   /** Time left until an ejected peer returns; 0 if it is not ejected. */
   readonly ejectedForMs: number
-  /** Share, 0–1, of its fair load that a new or returning peer receives so far. */
+  /** Slow start: the share, 0–1, of its normal traffic that a new or returning peer gets so far. */
   readonly warmth: number
 }
 
@@ -74,40 +86,48 @@ export interface LocalView {
   readonly peerId: string
   readonly name: string
   readonly site: Site
-  /** Absent without labels. */
+  /** The labels that the node was started with; absent if it has none. */
   readonly labels?: Labels
   readonly prices?: Prices | undefined
-  /** Null if this node does not serve the database. */
+  /** The role of the local copy; null if this node does not serve the database. */
   readonly role: 'primary' | 'replica' | null
   readonly ready: boolean
-  /** The node connects to servers of the database itself, and has no copy. */
+  /** True if the node has no copy, and connects directly to the database's PostgreSQL servers. */
   readonly listsServers?: boolean
   readonly draining: boolean
   readonly overloaded: boolean
-  /** The load is that of a fire drill. */
+  /** True if the node's load is simulated by `rdb drill`. */
   readonly isInDrill?: boolean
-  /** The crossed threshold: "CPU 85% exceeds threshold 80%". */
+  /** Why the node is overloaded, such as "CPU 85% exceeds threshold 80%"; otherwise null. */
   readonly overloadReason: string | null
-  /** Set while the CPU has been over its threshold for a moment, before that is an overload. */
+  /**
+   * Set during a CPU burst: usage has been over the threshold for 0.7 s, which may be too short to
+   * count as an overload.
+   */
   readonly strain?: { readonly reason: string; readonly excessRatio: number } | null
-  /** The time that this node waits for a CPU each time that it wakes. */
+  /** Mean time that this node's thread waits for a CPU each time it wakes up. */
   readonly cpuWaitMs?: number
   readonly cpuPercent: number
   readonly memoryPercent: number
   readonly inFlight: number
-  /** Position of the load, 0–1, between its threshold and 100 % (`excessRatio`). */
+  /** How far the load is above its threshold: 0 at the threshold, and 1 at 100 % usage. */
   readonly excessRatio: number
-  /** Lag behind the primary; null if unknown. */
+  /** The local copy's replication lag behind the primary; null if unknown. */
   readonly lagMs: number | null
-  /** The copy no longer follows the primary, so that it misses what was written since. */
+  /**
+   * True if the local copy has stopped replicating from the primary, and so misses newer writes.
+   */
   readonly isOrphaned?: boolean
-  /** The copy misses nothing that was written longer ago than this; at least `lagMs`. */
+  /**
+   * Upper bound of the local copy's staleness: it has every write older than this. At least
+   * `lagMs`.
+   */
   readonly stalenessMs?: number | null
-  /** Why reads avoid the copy; absent if they do not. */
+  /** Why reads currently avoid the local copy; absent if they do not. */
   readonly trouble?: Trouble | undefined
-  /** The time that a query of the database takes here, as peers are told. */
+  /** The typical time of a query on this database at this node; null if unknown. */
   readonly serviceMs?: number | null
-  /** The forecast, if it expects an overload and the node routes by forecasts. */
+  /** This node's CPU forecast, if it predicts an overload and routing by forecast is on. */
   readonly expectedOverload?: ExpectedLoad | null
 }
 
@@ -115,117 +135,127 @@ export interface PeerView {
   readonly peerId: string
   readonly name: string
   readonly site: Site
-  /** Absent without labels. */
+  /** The labels that the peer was started with; absent if it has none. */
   readonly labels?: Labels
   readonly prices?: Prices | undefined
-  /** Relative capacity from the peer's record; above 0. */
+  /** The peer's configured capacity, a positive weight relative to other nodes. */
   readonly capacity: number
-  /** Null if this node never sent a query to the peer. */
+  /** What this node has learned from its queries to the peer; null if it has sent none. */
   readonly feedback: PeerFeedback | null
-  /** Lag behind the primary; null if unknown. */
+  /** The replication lag of the peer's copy behind the primary; null if unknown. */
   readonly lagMs: number | null
-  /** The copy no longer follows the primary, so that it misses what was written since. */
+  /**
+   * True if the peer's copy has stopped replicating from the primary, and so misses newer writes.
+   */
   readonly isOrphaned?: boolean
   /** The replica is known to lack commits that this read must see. */
   readonly isLagging?: boolean
-  /** This node's reads take much longer there than at other copies. */
+  /** True if this node's reads take much longer at this peer than at other copies. */
   readonly isSlowed?: boolean
-  /** Why this node's reads avoid the copy; absent if they do not. */
+  /** Why this node's reads currently avoid the peer's copy; absent if they do not. */
   readonly trouble?: Trouble | undefined
   /**
-   * False for a copy that cannot tell which writes it has, as at a node of version 0.2. Absent: it
-   * can, or nobody asks.
+   * False if the copy cannot report its replication position, as on a node of version 0.2. Absent
+   * counts as true.
    */
   readonly hasPositions?: boolean
   readonly state: MemberState
   readonly status: PeerStatus
   /** Why the peer is not healthy, for explanations. */
   readonly statusReason?: string | null
-  /** Null if the peer does not serve the database. */
+  /** The role of the peer's copy; null if the peer does not serve the database. */
   readonly role: 'primary' | 'replica' | null
   readonly ready: boolean
-  /** Null if unmeasured. */
+  /** The round-trip time to the peer; null if it has not been measured. */
   readonly latencyMs: number | null
   readonly overloaded: boolean
-  /** The load is that of a fire drill. */
+  /** True if the peer's load is simulated by `rdb drill`. */
   readonly isInDrill?: boolean
-  /** Whether its load is far below the thresholds, even if it still counts as overloaded. */
+  /**
+   * True if the peer's load is far below the thresholds, even if it is still marked as overloaded.
+   */
   readonly isCalm?: boolean
   readonly cpuPercent: number | null
   readonly memoryPercent: number | null
-  /** The peer's forecast, if it has one and this node routes by forecasts. */
+  /** The peer's CPU forecast, if it has one and routing by forecast is on. */
   readonly expected?: ReportedForecast | null
   /** Queries in flight, as the peer last reported. */
   readonly inFlightThere: number
-  /** Time that a query of the database takes, as the peer last reported. */
+  /** The expected time of a query on this database, as the peer last reported. */
   readonly serviceMs?: number | null
   /** Unfinished queries that this node sent to the peer. */
   readonly inFlightFromHere: number
-  /** Age of the load report; null without one. */
+  /** Age of the peer's latest load report; null if there is none. */
   readonly loadAgeMs: number | null
-  /** Absent or null: the peer has not refused this node lately. */
+  /** Set if the peer recently denied this node permission to query or write. */
   readonly refusal?: PeerRefusal | null
-  /** Share, 0–1, of the query's tables that the peer recently read for this node. */
+  /**
+   * Share, 0–1, of the query's tables that the peer recently read for this node, and may have
+   * cached.
+   */
   readonly warmTables?: number
 }
 
 export type CopyView = LocalView | PeerView
 
-/** The time that a read is expected to take at a copy. */
+/** The estimated response time of a read at one copy, split into its parts. */
 export interface AnswerEstimate {
-  /** The round trip to the copy. */
+  /** The network round trip from this node to the copy. */
   readonly distanceMs: number
-  /** The round trip to the primary, for the position that a replica must have. */
+  /** The round trip to ask the primary for its log position, which a replica must reach first. */
   readonly questionMs: number
-  /** The wait until the replica has that position. */
+  /** The expected wait until the replica has caught up with the primary's log position. */
   readonly lagMs: number
-  /** This node's waits for its own CPU: to forward the read, or for others because it stays. */
+  /** The extra time that this node's own thread would wait for a CPU because of the read. */
   readonly cpuWaitMs: number
-  /** The wait behind other statements of this node. */
+  /** The expected wait behind this node's other statements at the copy. */
   readonly queueMs: number
-  /** The time of the read itself. */
+  /** The expected execution time of the read itself. */
   readonly serviceMs: number
-  /** The sum of the other figures. */
+  /** The estimated response time: the sum of all other fields. */
   readonly totalMs: number
 }
 
-/** A peer that forbids queries of this node, or only those that write. */
+/** A peer's refusal to accept this node's queries, or only its writes, for lack of permission. */
 export interface PeerRefusal {
   readonly action: 'queries' | 'writes'
-  /** Answer of the peer, which names the peer and its rule. */
+  /** The peer's error message, which names the peer and the rule that denies access. */
   readonly reason: string
 }
 
 export interface Explanation {
   readonly strategy: string
-  /** One sentence for people: "Local CPU 85% exceeds threshold 80%". */
+  /** A human-readable reason for the decision, such as "Local CPU 85% exceeds threshold 80%". */
   readonly reason: string
-  /** Whether the query leaves because this node is overloaded, or its copy unfit. */
+  /** True if the query leaves because this node is overloaded or its copy is unhealthy. */
   readonly isShortage: boolean
-  /** The failover chain, then by score, then by name. */
+  /** The peers considered, sorted by failover order, then by score, then by name. */
   readonly candidates: readonly CandidateExplanation[]
-  /** The estimates by PeerId; present with `candidates` where they order the copies. */
+  /**
+   * The response-time estimates by PeerId. Present only if an explanation was requested, and
+   * estimates decided the order.
+   */
   readonly estimates?: ReadonlyMap<string, AnswerEstimate>
-  /** Null unless the node shares its load with healthy peers. */
+  /** The share of reads that this node sheds to healthy peers; null if it sheds none. */
   readonly share: LoadShare | null
-  /** Present if prices took part in the decision (price/cheapest.ts). */
+  /** The estimated price of the route, if prices affected the decision (price/cheapest.ts). */
   readonly price?: RoutePrice
-  /** The query's price at this node; present if `candidates` have theirs. */
+  /** The query's price at this node; present only if `candidates` include prices. */
   readonly localPrice?: CandidatePrice
 }
 
 export interface LoadShare {
   /** Share of reads, 0–1, that goes to peers at this load. */
   readonly forwardedRatio: number
-  /** True if this query stayed here. */
+  /** True if this query belongs to the share of reads that stays on the local node. */
   readonly isKept: boolean
 }
 
-/** No healthy or degraded peer was left: only ejected ones, or only overloaded ones. */
+/** Says that no healthy or degraded peer was left, only ejected peers or only overloaded peers. */
 export type LastResort = 'all-ejected' | 'all-overloaded'
 
 interface Decided {
-  /** Null also if no peer was left at all. Feeds counters. */
+  /** Set if only ejected or overloaded peers were available. Used for metrics. */
   readonly lastResort: LastResort | null
   readonly explanation: Explanation
 }
@@ -233,18 +263,23 @@ interface Decided {
 export type Decision = Decided &
   (
     | { readonly kind: 'local' }
-    /** Runs here with a warning: no better peer, or this query belongs to the share that stays. */
+    /**
+     * The query runs locally despite an overload, with a warning: no peer is better, or the query
+     * belongs to the share that stays.
+     */
     | { readonly kind: 'local-overloaded' }
     | {
         readonly kind: 'forward'
         /** PeerIds in failover order, the chosen one first; never empty. */
         readonly chain: readonly string[]
         readonly latencyMs: number | null
-        /** Absent if the query leaves only for a price. */
+        /**
+         * Why the query does not run locally; absent if it leaves only because a peer is cheaper.
+         */
         readonly obstacle?: ObstacleCode | undefined
-        /** The chosen peer is overloaded too, but much faster than this node. */
+        /** True if the chosen peer is also overloaded, but still a better choice than this node. */
         readonly isRelief: boolean
-        /** How the query runs here if no peer answers; null if it cannot run here. */
+        /** How the query runs locally if no peer answers; null if it cannot run locally. */
         readonly ifNobody: 'local' | 'local-overloaded' | null
       }
     | { readonly kind: 'refuse'; readonly code: RefusalCode }

@@ -1,11 +1,16 @@
-/** Says why a read that may move runs at the local copy or at the primary (stay-reasons.ts). */
+/**
+ * Determines why a read ran at the local copy or the primary instead of moving (stay-reasons.ts).
+ */
 import { namesPlace } from '../../../sql/hints.ts'
 import type { Situation } from './choice.ts'
 import { canRelieve } from './pressure.ts'
 import type { StayReason } from './stay-reasons.ts'
 import type { CopyView } from './types.ts'
 
-/** Returns null if the read has moved: to a replica at another node, or away from the local one. */
+/**
+ * Returns why a read runs at `copy`, if that is the local copy or the primary. Returns null if the
+ * read has moved to a remote replica, or away from the local copy.
+ */
 export function whyStays(copy: CopyView, situation: Situation): StayReason | null {
   const { request, local, options, measured, isBehind } = situation
   const isLocal = copy === local
