@@ -1,7 +1,7 @@
 /**
- * Holds reads to their consistency. The gate says which position a copy must have;
- * the read carries it to the copy as `after`, like the position of a session's own write. A copy
- * that is behind refuses the read, and own-writes.ts passes it on.
+ * Enforces a read's consistency level. The database's gate (gate.ts) determines which replication
+ * position a copy must have reached. The read carries that position to the copy in its field
+ * `after`. A copy that is behind refuses the read, and own-writes.ts then tries a different copy.
  */
 import type { ReadLevel } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -14,26 +14,32 @@ import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { behindError, copyBehind } from './own-writes.ts'
 
-/** A read of this node's client, at the copy that is to answer it. */
+/** A read from one of this node's clients, together with the copy that was chosen to answer it. */
 export interface ReadAtCopy {
   readonly database: Database
   readonly peerId: string
   readonly consistency: ReadLevel
-  /** The limit on staleness, unless the node of the copy checks that itself. */
+  /** The read's staleness limit; null if there is none, or if the copy's own node checks it. */
   readonly maxStalenessMs?: number | null
-  /** Whether another copy may answer instead, so that the read need not wait for one that lags. */
+  /**
+   * True if a different copy may answer instead, so that the read need not wait for a lagging one.
+   */
   readonly mayLeave?: boolean
 }
 
 export interface Reader {
   readonly record: ClientRecord
-  /** False if the client has chosen a level, which then says all that the read must see. */
+  /**
+   * Whether to warn if a read may see older data than the client's previous read. False if the
+   * client has explicitly chosen a consistency level.
+   */
   readonly isCompared: boolean
 }
 
 /**
- * Runs a read with the gate's permit, and with the position that its copy must have.
- * @throws MeshError ERR_TOO_STALE if the copy may not answer, and what `run` throws
+ * Gets a permit (proof that the consistency check was made) for a read at a copy, and calls `run`.
+ * If the copy must first reach a replication position, the request carries that position.
+ * @throws MeshError ERR_TOO_STALE if the copy may not answer; or any error that `run` throws
  */
 export function withPermit<R extends Pick<QueryRequest, 'after'>, T>(
   read: ReadAtCopy,
@@ -53,7 +59,9 @@ export function demandOf(read: ReadAtCopy, after = ''): Demand {
   return { peerId, level: consistency, maxStalenessMs, after }
 }
 
-/** The refusal of a copy that has no permit for a read. */
+/**
+ * Returns the ERR_TOO_STALE error for a copy that failed a read's consistency or staleness check.
+ */
 export function refusalOf(read: ReadAtCopy, why: 'behind' | 'too-old'): MeshError {
   const { database, peerId, consistency, maxStalenessMs } = read
   const error = behindError(database.name, peerId, consistency)
@@ -69,13 +77,19 @@ export function refusalOf(read: ReadAtCopy, why: 'behind' | 'too-old'): MeshErro
   )
 }
 
-/** @throws MeshError ERR_TOO_STALE if a read was sent to the primary, and the writes have moved */
+/**
+ * Checks that a read which was addressed to the primary has reached the current primary.
+ * @throws MeshError ERR_TOO_STALE if this copy is no longer the primary
+ */
 export function checkPrimary(database: Database, peerId: string, request: QueryRequest): void {
   if (request.expectsPrimary === true && !database.isPrimaryAt(peerId))
     throw behindError(database.name, peerId, 'latest')
 }
 
-/** Notes what a read has seen, and warns if that may be less than an earlier one has. */
+/**
+ * Runs a read and records which copy's data the client has seen. Adds a warning to the response if
+ * the client may see older data than in an earlier read.
+ */
 export async function inOrder(
   { database, peerId, consistency }: ReadAtCopy,
   reader: Reader | null,
@@ -104,8 +118,9 @@ export function warned(response: QueryResponse): QueryResponse {
 }
 
 /**
- * Runs a strong read at the local primary, and answers once no takeover can undo what it has seen.
- * @throws MeshError ERR_TOO_STALE if the copy may not answer, and what `run` throws
+ * Runs a strong read at the local primary. Returns the result only after confirming that a takeover
+ * cannot roll back the commits that the read has seen.
+ * @throws MeshError ERR_TOO_STALE if the copy may not answer; or any error that `run` throws
  */
 export async function atPrimary(
   { database, peerId, consistency }: ReadAtCopy,
@@ -115,7 +130,7 @@ export async function atPrimary(
 ): Promise<QueryResponse> {
   const confirm = database.local?.engine.confirmRead
   const response = await run(request).catch(async (error: unknown) => {
-    // An error may show a commit, too: a dropped table, or a value that cannot be converted.
+    // Confirm SQL errors too, because an error can reveal a commit, such as a dropped table.
     const showsData = error instanceof MeshError && error.code === 'ERR_SQL'
     if (!showsData || confirm === undefined || (await confirm(signal))) throw error
     throw behindError(database.name, peerId, consistency)
@@ -125,7 +140,10 @@ export async function atPrimary(
   throw behindError(database.name, peerId, consistency)
 }
 
-/** A read without a position. Only a DuckDB primary itself knows whether it still is one. */
+/**
+ * Prepares a read that need not wait for a replication position. If the read relies on a DuckDB
+ * copy being the primary, it sets `expectsPrimary`, because only that node knows if it still is.
+ */
 function asItIs<R>({ database, peerId, consistency }: ReadAtCopy, request: R): R {
   const expectsPrimary = consistency === 'latest' && database.isSourceAt(peerId)
   return expectsPrimary ? { ...request, expectsPrimary } : request
@@ -147,7 +165,8 @@ async function runAfter<R extends Pick<QueryRequest, 'after'>, T>(
     return await run({ ...request, after }, permit)
   } catch (error) {
     if (copyBehind(error) === peerId) database.reads.progress.handleMissed(peerId)
-    // A failover may have lost other clients' commits. That is no error of this read.
+    // If a failover lost other clients' commits, do not report a lost write to this client. Treat
+    // the copy as behind, so that the read tries a different one.
     const isLost = error instanceof MeshError && error.code === 'ERR_WRITE_LOST'
     const isBehind = after !== own && (isLost || copyBehind(error) !== null)
     throw isBehind ? behindError(database.name, peerId, consistency) : error

@@ -1,7 +1,8 @@
 /**
- * The review of one database's routes. Sessions that hold a connection ask it before each
- * transaction. Its answers are data, which all sessions with the same question share. An answer
- * holds until the database's epoch rises, or for a round, since load changes without an event.
+ * Caches routing decisions for the open PostgreSQL sessions of one database. Before each
+ * transaction, a session asks whether it should keep its server connection. Sessions with the same
+ * question share the answer. An answer expires when the database's route epoch rises (a copy's role
+ * or health changed), and usually after 250 ms, because load changes without any event.
  */
 import { createRandom, type Random } from '../../base/core/random.ts'
 import { RecentMap } from '../../base/core/recent-map.ts'
@@ -20,13 +21,22 @@ import {
 } from './open-sessions.ts'
 
 const ROUND_MS = 250
-/** A split lasts longer than a round, so that sessions do not flap. */
+/**
+ * How long the decision to route reads separately from writes is cached. It is long, so that
+ * sessions do not flap between the two modes.
+ */
 const SPLIT_MS = 3_000
-/** A session that has avoided a lagging local replica tries it again after this time. */
+/** A session that left the local replica because it lagged considers it again after this time. */
 const DETOUR_MS = 1_000
-/** A session's chances last this long. With new ones it follows small differences of copies. */
+/**
+ * How long a session keeps its random seed for routing. When the seed expires, the session also
+ * moves for small differences between copies.
+ */
 export const SETTLED_MS = 5_000
-/** A replica gets an asynchronous commit within a round, and should get its reads back at once. */
+/**
+ * Short cache time for a decision that kept reads at the primary because it had not yet sent an
+ * asynchronous commit. The replica gets that commit soon, and should get its reads back at once.
+ */
 const UNSENT_MS = 50
 const ANSWERS_MAX = 256
 
@@ -35,38 +45,58 @@ interface Answer {
   readonly untilMs: number
 }
 
-/** Whether reads and writes may need different servers. If not, no statement is classified. */
+/**
+ * A cached answer to whether a session's reads and writes may need different servers. If not, the
+ * session can skip classifying its statements.
+ */
 export interface Split extends Answer {
   readonly isSplit: boolean
   readonly isSplitIfCheap: boolean
   readonly whyUnsplit: StayReason | null
-  /** Whether a queue at the local server would split them. */
+  /**
+   * True if reads go to the same server as writes now, but would move if the local server had a
+   * queue.
+   */
   readonly followsQueue: boolean
-  /** Whether a read could leave its copy for another. Several writers share no reads. */
+  /**
+   * True if reads could move to a different copy. False if the database has several writable
+   * servers.
+   */
   readonly hasOtherCopies: boolean
 }
 
-/** Whether a session leaves its copy. It holds for transactions of about the same size. */
+/**
+ * A cached decision on whether a session stays at its copy or moves. It applies to transactions of
+ * about the same duration and number of statements.
+ */
 export interface Verdict extends Answer, Size {
   readonly outcome: Review['outcome']
-  /** Why reads that may move run at that copy; null if they have moved. */
+  /**
+   * Why the session's reads are at the local copy or the primary; null if they have moved
+   * elsewhere.
+   */
   readonly stay: StayReason | null
 }
 
 interface Size {
-  /** See `ReadTimes.costMsOf`. */
+  /**
+   * The read's usual duration; 0 if it is too cheap to be worth moving, and Infinity if unknown.
+   */
   readonly costMs: number
-  /** The expected statements of a block; undefined for a single statement. */
+  /** The expected number of statements in the transaction; undefined for a single statement. */
   readonly statements: number | undefined
 }
 
-/** A session and the transaction that it begins. */
+/** A session that is about to begin a transaction, with that transaction's expected size. */
 export interface Reader extends Size, Pick<OpenSession, 'database' | 'hints'> {
   readonly chances: Chances
   readonly nowMs: number
 }
 
-/** Gives a session the same chances for a while, so that only a change of the mesh moves it. */
+/**
+ * Gives a session the same random numbers for 5 s, so that repeated routing decisions differ only
+ * if the state of the mesh has changed.
+ */
 export class Chances {
   #seed = 0
   #untilMs = -Infinity
@@ -96,7 +126,7 @@ export class DatabaseReview {
   readonly #sessions: ReviewDeps['openSessions']
   readonly #readTimes: ReviewDeps['readTimes']
   readonly #clock: Pick<Clock, 'nowMs'>
-  /** The answers by their questions. */
+  /** Cached decisions on whether reads need a different server than writes, keyed by the hints. */
   readonly #splits = new RecentMap<string, Split>(ANSWERS_MAX)
   readonly #stays = new RecentMap<string, Verdict>(ANSWERS_MAX)
 
@@ -108,12 +138,17 @@ export class DatabaseReview {
     this.#clock = clock
   }
 
-  /** `key` is equal for equal hints. A session that `isNew` to them sees the present load. */
+  /**
+   * Returns whether reads with these hints may need a different server than writes. `key`
+   * identifies the hints in the cache. With `isNew`, a cached "no" is computed again from the
+   * current load.
+   */
   splitFor(key: string, hints: Partial<RouteHints>, isNew: boolean, nowMs: number): Split {
     const { owner } = this
     const last = this.#splits.get(key)
     if (last?.epoch === owner.epoch && nowMs < last.untilMs) {
-      // Sharing must begin at once, because a queue builds up within a round.
+      // Do not trust a cached "no" if a local queue has formed, because it grows faster than the
+      // cache entry expires.
       const mayBegin = isNew || (last.followsQueue && this.#sessions.hasQueue(owner.name))
       if (last.isSplit || !mayBegin) return last
     }
@@ -131,7 +166,10 @@ export class DatabaseReview {
     return split
   }
 
-  /** Returns the verdict on a copy that has just been chosen: for a read, or only for a login. */
+  /**
+   * Returns the initial "stay" decision for a session that has just been connected to a copy. `how`
+   * determines when the decision expires: at once if the copy was chosen only for a login.
+   */
   placed(size: Size, stay: StayReason | null, how: 'read' | 'detour' | 'login'): Verdict {
     const { epoch, local } = this.owner
     const forMs =
@@ -154,8 +192,9 @@ export class DatabaseReview {
   }
 
   /**
-   * Returns the verdict on a session's next transaction at a copy, which usually is the `last`.
-   * `followsQueue` is false while the session has a reason to wait in one.
+   * Decides whether a session runs its next transaction at its current copy or moves. Usually it
+   * returns the cached decision `last`. If `followsQueue` is false, it skips the check for a
+   * shorter queue that otherwise precedes each transaction.
    */
   verdictOn(reader: Reader, peerId: string, last: Verdict, followsQueue: boolean): Verdict {
     const { owner } = this
@@ -177,7 +216,8 @@ export class DatabaseReview {
       leavesFor,
     })
     const roundMs = this.#awaitsUnsent(stay) ? UNSENT_MS : ROUND_MS
-    // The spread keeps sessions with verdicts of their own from moving all at once.
+    // Decisions that are not shared get a random lifetime, so that sessions do not all move at
+    // once.
     const isShared = isCommon && outcome === 'stay' && isByChance !== true
     const forMs = isShared ? (isForQueue ? QUEUE_MOVE_MS : roundMs) : roundMs * (1 + Math.random())
     const isPatient =
@@ -203,7 +243,8 @@ export class DatabaseReview {
   #holds(verdict: Verdict, { costMs, statements }: Size, nowMs: number): boolean {
     if (verdict.epoch !== this.owner.epoch || nowMs >= verdict.untilMs) return false
     if (verdict.costMs === costMs && verdict.statements === statements) return true
-    // Without a local copy, a read that is just short and one that is just not go the same way.
+    // Without a local copy, treat a cost of 0 (a short read) as `SHORT_READ_MS`, so that reads just
+    // below and just above that limit can share a cached decision.
     const leastMs = this.owner.local === null ? SHORT_READ_MS : 0
     return (
       isNear(costMs || leastMs, verdict.costMs || leastMs) &&

@@ -1,8 +1,9 @@
 /**
- * Brings a request to a copy, as its plan says:
+ * Gets the routing decision for a request from the router, and carries it out:
  *
- * 1. It runs on the local node, or goes along the chain of peers until one takes it.
- * 2. If no node takes it, it waits for a primary or a returning copy (waits.ts), or is refused.
+ * 1. The request runs on the local node, or is sent to the chosen peers in turn until one takes it.
+ * 2. If no node takes it, it waits for a new primary or a restarting copy (waits.ts), or is
+ *    refused.
  */
 import { DEFAULT_CONSISTENCY } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -40,12 +41,17 @@ export class Dispatch {
     return { ...this.counts.counters, ...this.#forwarding.counters }
   }
 
-  /** Moves the queries that wait for this peer's first row on to the next peer. */
+  /**
+   * Fails over the queries that are still waiting for their first row from a peer that has failed.
+   */
   handlePeerDown(peerId: string, only?: string): void {
     this.#forwarding.handlePeerDown(peerId, only)
   }
 
-  /** Returns the router's input for a query where several servers take writes. @throws MeshError */
+  /**
+   * For a database with several writable servers, returns the copies that may take a query.
+   * @throws MeshError
+   */
   async narrow(request: WriterRequest, hints: RouteHints): Promise<Narrowed> {
     const { databases, localView, peerViews } = this.#deps
     const { database } = request
@@ -55,7 +61,11 @@ export class Dispatch {
     return choice.narrow(localView(database), peerViews(database))
   }
 
-  /** `lacking`: PeerIds of the copies that do not have what it must see. @throws MeshError */
+  /**
+   * Routes a request and runs it. `lacking` holds the PeerIds of the copies to skip, because they
+   * lack commits that the request must see.
+   * @throws MeshError
+   */
   run<R extends Routable, A extends Answer>(
     errand: Errand<R, A>,
     request: R,
@@ -76,7 +86,8 @@ export class Dispatch {
     const { hints, remote, signal } = given
     const { database, visited } = given.request
     const isForwarded = visited.length > 0
-    // Positions mean nothing on another server. A peer that sends one knows only a single primary.
+    // Drop the client's log position, because positions of different writable servers cannot be
+    // compared. Keep a peer's: that peer believes that there is a single primary.
     const request = isForwarded ? given.request : { ...given.request, after: undefined }
     const owner = databases.get(database)
     const wishes = given.writers ?? (await this.#homes.wishesOf(owner, request, hints, remote))
@@ -97,12 +108,14 @@ export class Dispatch {
 
   async #placeOnce<R extends Routable, A extends Answer>(round: Round<R, A>): Promise<A> {
     const { request } = round
-    // The node may learn of the cluster while the request waits.
+    // Check on every attempt: while the request waits, the node may learn that the database has
+    // several writable servers.
     if (this.#deps.databases.get(request.database).cluster !== null)
       return await this.#placeAmongWriters(round)
     const isForwarded = request.visited.length > 0
     const view = this.#deps.localView(request.database, isForwarded)
-    // A copy in an engine of another kind may support transactions.
+    // Hide the local copy from the router if it lacks required commits, or if its engine cannot run
+    // the requested transaction. A peer's engine may be able to.
     const isElsewhere =
       round.lacking.has(this.#deps.self.peerId) ||
       (!isForwarded && withoutTransactions(this.#deps, request) !== null)
@@ -110,7 +123,10 @@ export class Dispatch {
     return await this.#run(round, local, null)
   }
 
-  /** `lost`: why the local copy did not answer; null while it has not been tried. */
+  /**
+   * Makes one routing decision and carries it out. `lost` is the error of an earlier attempt at the
+   * local copy; null if there was none.
+   */
   async #run<R extends Routable, A extends Answer>(
     round: Round<R, A>,
     local: LocalView,
@@ -165,7 +181,7 @@ export class Dispatch {
     if (ifNobody === null) {
       this.counts.countDecision(request, 'refused')
       const hasTime = Math.floor(round.deadlineMs - clock.nowMs()) > 0
-      // The local server has already failed under the query, so it gets no further try.
+      // If the local server has already failed during this query, allow no reconnect attempts.
       const breaks = lost === null ? outcome.breaks : null
       throw exhaustedError(request, { failed: failedAttempts, breaks }, hasTime)
     }
@@ -179,7 +195,10 @@ export class Dispatch {
     })
   }
 
-  /** @throws MeshError ERR_FORBIDDEN, ERR_TOO_STALE, ERR_WRITE_LOST, and what the target throws */
+  /**
+   * Runs the request on the local copy, after checking the sender's permission to write.
+   * @throws MeshError ERR_FORBIDDEN, ERR_TOO_STALE, ERR_WRITE_LOST, or the engine's error
+   */
   #runHere<R extends Routable, A extends Answer>(
     round: Round<R, A>,
     plan: Plan,
@@ -206,13 +225,18 @@ export class Dispatch {
     }
   }
 
-  /** A session has written, or may have. The owner of the database must hear of it, too. */
+  /**
+   * Records that a session wrote, or may have written, and drops the database's cached results. The
+   * caller must report the write to the `Database` object separately.
+   */
   handleSessionWrite(database: string, session: string | null, peerId: string): void {
     this.#deps.sessions.handleQuery({ database, access: 'write' }, session, peerId)
     this.#deps.sharedReads?.handleWrite(database)
   }
 
-  /** Adds to the router's reason what the read had to see, unless that changed nothing. */
+  /**
+   * Returns the route's explanation, amended if the read's consistency level affected the route.
+   */
   #describe({ request, hints, reportedHints, lacking }: Attempted, reason: string): string {
     if (request.access === 'write') return reason
     const database = this.#deps.databases.get(request.database)
@@ -230,10 +254,10 @@ export class Dispatch {
   /** @throws MeshError when this node is in a minority partition that must not run the request */
   #checkPartition({ kind }: Plan, request: Routable): void {
     const { refusalOf } = this.#deps
-    // A node in a minority partition still answers questions about itself.
+    // Queries on the node's own monitoring tables are allowed even in a minority partition.
     const refusal = this.#isPrivate(request) ? null : refusalOf(request.access)
-    // A replica in a minority still refuses a forwarded write as a replica, so that the policy of
-    // the primary decides.
+    // If a peer's request is refused anyway, such as a write at a replica, keep that error. The
+    // peer then tries the primary, whose own partition policy decides.
     if (refusal === null || (kind === 'refuse' && request.visited.length > 0)) return
     this.counts.countDecision(request, 'refused')
     throw refusal
@@ -254,7 +278,8 @@ export class Dispatch {
         ask: (target, asked, signals) =>
           round.there(asked, this.#visit(round, plan, target.peerId), target, signals),
         chain,
-        // Without a usable copy here, an overloaded copy is better than none.
+        // If the query cannot run locally, retry the peers that refused it for overload as a last
+        // resort.
         asksAgain: ifNobody === null,
         mayStay: ifNobody !== null,
         hasNoBetter:
@@ -282,7 +307,8 @@ export class Dispatch {
     if (failed.length > 0 || isHedge) among?.choice.handlePlaced(peerId)
     if (isWrite(request)) this.handleSessionWrite(database, session, peerId)
     else if (isStatement(request)) {
-      // The session returns to the copy that lacked its write.
+      // Do not bind the session to this peer if it came here only because its usual copy was
+      // behind.
       if (lacking.size === 0) sessions.handleQuery(request, session, peerId)
       if (request.access === 'read') sessions.handleTables(database, tables, peerId, session)
     }
@@ -305,8 +331,9 @@ export class Dispatch {
 }
 
 /**
- * Whether a query that the local copy did not answer may run on another one: a read, or a begin,
- * that its server dropped before the first row. The sender of a forwarded query moves on by itself.
+ * Whether a request that failed at the local copy may be retried on a peer. That holds for a read,
+ * a BEGIN or a connection attempt that failed before its first row. A query from a peer is not
+ * retried here, because that peer does the failover.
  */
 function mayMoveOn(error: unknown, { request, signal }: Attempted): error is MeshError {
   return (

@@ -1,4 +1,4 @@
-/** The error of a query that no node could answer: it names what each of them said. */
+/** Builds the error for a query that no node could answer. The error lists each node's failure. */
 import { MeshError, type MeshErrorInit } from '../../base/errors.ts'
 import type { FailedAttempt } from '../../query-protocol/wire/types.ts'
 import { isStatement, type Routable } from './routable.ts'
@@ -6,8 +6,8 @@ import { isStatement, type Routable } from './routable.ts'
 export interface Exhausted {
   readonly failed: readonly FailedAttempt[]
   /**
-   * Connections that broke while they carried a read. Null if another try is of no use, because no
-   * connection failed, or not allowed.
+   * Number of connections that broke while they carried the read. Null if the read must not be
+   * retried after reconnecting, or if no connection failed.
    */
   readonly breaks: number | null
 }
@@ -30,7 +30,7 @@ export function exhaustedError(
   { failed, breaks }: Exhausted,
   hasTime: boolean,
 ): MeshError {
-  // The refusal names the node and its rule already.
+  // If every node denied permission, use their messages as they are: each names its node and rule.
   if (hasTime && failed.length > 0 && failed.every(({ code }) => code === 'ERR_FORBIDDEN'))
     return new MeshError('ERR_FORBIDDEN', failed.map(({ message }) => message).join('. '), {
       details: { attempts: failed.length, started: 'no' },
@@ -49,7 +49,9 @@ export function exhaustedError(
   )
 }
 
-/** Whether a connection broke or could not be opened, so that another try may succeed. */
+/**
+ * Whether an attempt failed because a connection broke or could not be opened, so a retry may work.
+ */
 export function isBreak({ code }: Pick<FailedAttempt, 'code'>): boolean {
   return code === 'ERR_PEER_UNREACHABLE' || code === 'ERR_QUERY_BROKEN'
 }
@@ -58,9 +60,10 @@ export function describeFailed(failed: readonly FailedAttempt[]): string {
   return failed.map((attempt) => `${attempt.name}: ${attempt.message} (${attempt.code})`).join('; ')
 }
 
-/** The code that sums up the failures of all peers. */
+/** Returns one error code that summarises the failures of all peers. */
 function combinedCode(failed: readonly FailedAttempt[]): MeshError['code'] {
-  // Engines without transactions say nothing about the state of the others.
+  // Ignore peers whose engine has no transactions: their refusal says nothing about the other
+  // peers.
   const able = failed.filter(({ code }) => code !== 'ERR_TRANSACTION_UNSUPPORTED')
   if (able.length === 0) return 'ERR_TRANSACTION_UNSUPPORTED'
   const isEvery = (wanted: string): boolean => able.every(({ code }) => code === wanted)

@@ -1,10 +1,10 @@
 /**
- * Forwards a query along a chain of peers. It fails over to the next peer under one deadline and
- * one retry budget, and may hedge a slow read at a second peer. The first row decides: before it
- * has gone to the client, another peer may take over; after it, none may.
+ * Forwards a query to a list of peers in failover order. All attempts share one deadline and the
+ * node's retry budget. A slow read may also be hedged: sent to a second peer in parallel. Failover
+ * is possible only until the first row has gone to the client.
  *
- * A read also leaves a peer that hangs, whose answer may still come first. A write moves on only
- * when the peer promises that it did not start.
+ * A read also fails over from a peer that hangs, although that peer's answer is still used if it
+ * arrives first. A write fails over only if the peer confirms that it did not start.
  */
 import type { Hedging } from '../routing/core/hedging.ts'
 import { background } from '../../base/background.ts'
@@ -26,13 +26,18 @@ import { isForCoordinator } from './writer-choice.ts'
 
 export interface ForwardingDeps extends SilentPeersDeps {
   readonly peerName: (peerId: string) => string
-  /** The relay of the two-hop route to a peer; null when the direct connection is better. */
+  /**
+   * Returns the relay node through which to reach a peer; null if the direct connection is better.
+   */
   readonly routeTo: (peerId: string) => { readonly via: string } | null
   readonly retryBudget: RetryBudget
   readonly hedging: Hedging
 }
 
-/** `signal` is the caller's; `controller` cancels one attempt alone. */
+/**
+ * The two ways to cancel an attempt: `signal` cancels the whole query, `controller` only this
+ * attempt.
+ */
 export interface AttemptSignals {
   readonly signal: AbortSignal
   readonly controller: AbortController
@@ -44,11 +49,11 @@ export interface ForwardInput<R = Routable, A = unknown> {
   readonly request: R
   readonly signal: AbortSignal
   readonly deadlineMs: number
-  /** Ask the peers that refused because of their load once more, after all others have failed. */
+  /** Whether to retry the peers that refused for overload, once all other peers have failed. */
   readonly asksAgain: boolean
-  /** No other node can run the query: the first peer must take it, even if overloaded. */
+  /** True if no better node exists, so that the peers must take the query even if overloaded. */
   readonly hasNoBetter: boolean
-  /** The query can run on the local node if no peer answers. */
+  /** True if the query can fall back to the local node when no peer answers. */
   readonly mayStay: boolean
   readonly watch?: QueryWatch | undefined
   ask(target: PeerTarget, request: R, signals: AttemptSignals): Promise<A>
@@ -61,10 +66,12 @@ export type Forwarded<A> =
       readonly failed: readonly FailedAttempt[]
       readonly isHedge: boolean
     })
-  /** No peer answered, and the query may run again: it reads, or has not started. */
+  /** No peer answered. The query is safe to run again, because it only reads or never started. */
   | ({ readonly kind: 'exhausted' } & Exhausted)
 
-/** Failures before the first row after which another peer may do better. */
+/**
+ * Error codes after which a query fails over to the next peer, if no row has been delivered yet.
+ */
 const movesOn: ReadonlySet<string> = new Set([
   'ERR_PEER_UNREACHABLE',
   'ERR_QUERY_BROKEN',
@@ -80,10 +87,13 @@ const movesOn: ReadonlySet<string> = new Set([
   'ERR_INTERNAL',
   'ERR_TRANSACTION_UNSUPPORTED',
 ])
-/** Failures among these that an operator must see, even if another peer answers. */
+/** Error codes that cause failover, but are also real faults that an operator must see. */
 const faults: ReadonlySet<string> = new Set(['ERR_FORBIDDEN', 'ERR_PROTOCOL', 'ERR_INTERNAL'])
 
-/** Whether this node has refused a peer's query in a way that lets the peer ask another node. */
+/**
+ * Whether this node turned down a peer's query without starting it, for a routine reason such as
+ * overload. The peer then tries a different node.
+ */
 export function isDeclined({ visited, transaction }: QueryRequest, error: unknown): boolean {
   if (visited.length === 0 || transaction !== undefined || !(error instanceof MeshError))
     return false
@@ -99,13 +109,15 @@ interface Attempt extends Step, PeerTarget {
   readonly isHedge: boolean
   readonly controller: AbortController
   readonly settled: Promise<Settled>
-  /** The peer hangs, and the next one was asked. */
+  /**
+   * True once this attempt's peer was found to hang, and the query has moved on to the next peer.
+   */
   isSilent: boolean
 }
 
 interface Settled {
   readonly attempt: Attempt
-  /** The answer of `ask`, or an Error. */
+  /** The peer's response, or an `Error` if the attempt failed. */
   readonly result: unknown
 }
 
@@ -114,30 +126,33 @@ interface Walk {
   readonly steps: Step[]
   readonly running: Set<Attempt>
   readonly failed: FailedAttempt[]
-  /** Attempts at peers that hang, and that the walk has yet to leave. */
+  /** Attempts whose peer was just found to hang, and for which failover has not started yet. */
   readonly silenced: Attempt[]
-  /** Interrupts the wait for the next answer. */
+  /** Wakes the forwarding loop while it waits for a response, to hedge or to leave a hung peer. */
   wake: (() => void) | null
   breaks: number
-  /** Null when no hedge is due any more. */
+  /** Delay before the read is also sent to a second peer; null if no hedge is pending. */
   hedgeDelayMs: number | null
 }
 
 export class Forwarding {
   readonly #deps: ForwardingDeps
-  /** Attempts that wait for a first row, with their database, by peer. Its failure ends them. */
+  /**
+   * For each peer, the attempts that wait for their first row, each with its database name. They
+   * are aborted if the peer fails.
+   */
   readonly #waiting = new Map<string, Map<AbortController, string>>()
   readonly #silent: SilentPeers
   readonly counters = {
     failovers: 0,
-    /** Reads that went on to another node because their peer hung. */
+    /** Number of reads that failed over because their peer hung. */
     silences: 0,
     retryBudgetExhausted: 0,
     hedges: 0,
-    /** Hedges that answered first. */
+    /** Number of hedged reads for which the second peer answered first. */
     hedgesWon: 0,
     hedgesThrottled: 0,
-    /** Attempts that went through a relay. */
+    /** Number of attempts that were sent through a relay node. */
     twoHop: 0,
   }
 
@@ -146,7 +161,9 @@ export class Forwarding {
     this.#silent = new SilentPeers(deps)
   }
 
-  /** Moves the queries that wait for this peer's first row on to the next peer. */
+  /**
+   * Fails over the queries that are still waiting for their first row from a peer that has failed.
+   */
   handlePeerDown(peerId: string, only?: string): void {
     for (const [attempt, database] of this.#waiting.get(peerId) ?? []) {
       if (only !== undefined && database !== only) continue
@@ -161,8 +178,9 @@ export class Forwarding {
   }
 
   /**
-   * @throws MeshError ERR_QUERY_TIMEOUT, ERR_QUERY_AMBIGUOUS, ERR_NO_HEALTHY_PEER, and whatever an
-   * engine answers
+   * Sends the request to the peers in `input.chain` in turn, until one answers or all have failed.
+   * @throws MeshError ERR_QUERY_TIMEOUT, ERR_QUERY_AMBIGUOUS, ERR_NO_HEALTHY_PEER, or the engine's
+   * error
    */
   async along<R extends Routable, A>(input: ForwardInput<R, A>): Promise<Forwarded<A>> {
     const { clock, retryBudget, hedging } = this.#deps
@@ -216,13 +234,13 @@ export class Forwarding {
 
   #nextStep({ steps, failed }: Walk): Step | undefined {
     let step = steps.shift()
-    // As in `#leaveSilent`, the budget does not count for leaving a peer that hangs.
+    // Failing over from a hung peer does not use the retry budget.
     if (step?.lastResort === false && this.#silent.isSilent(failed.at(-1)?.peerId ?? '')) {
       this.counters.failovers++
       return step
     }
-    // When the retry budget is spent, return to a peer that refused only because of its load:
-    // waiting there costs the mesh no more than giving up.
+    // If the retry budget is spent, skip the untried peers, and go back to one that refused only
+    // for overload. Waiting in that peer's queue is better than failing the query.
     if (step !== undefined && failed.length > 0 && !step.lastResort && !this.#mayRetry())
       step = steps.find(({ lastResort }) => lastResort)
     if (step?.lastResort === true) steps.splice(0, steps.indexOf(step) + 1)
@@ -244,8 +262,9 @@ export class Forwarding {
   }
 
   /**
-   * Asks the next peer beside one that hangs. The retry budget does not count, since later queries
-   * avoid the peer. False if the query should rather run on the local node.
+   * Starts an attempt at the next peer while the attempt at a hung peer stays open. This does not
+   * use the retry budget, because later queries avoid the hung peer. Returns false if no peer is
+   * left and the query should run locally.
    */
   #leaveSilent(walk: Walk): boolean {
     const { silenced, running, steps, failed, input } = walk
@@ -274,7 +293,9 @@ export class Forwarding {
     this.#start(walk, next, true)
   }
 
-  /** @throws the error, unless another peer may be asked */
+  /**
+   * Records a failed attempt. Throws the error if the query must not fail over to a different peer.
+   */
   #handleFailure(walk: Walk, attempt: Attempt, error: Error): void {
     const { input, steps, failed } = walk
     const { request, signal, asksAgain } = input
@@ -283,7 +304,8 @@ export class Forwarding {
     const isFinal = signal.aborted || copyBehind(error) !== null || isForCoordinator(error)
     if (!(error instanceof MeshError) || !movesOn.has(error.code) || isFinal) throw error
     const { code, message, details } = error
-    // Only the primary can take a part, and its refusal has the remedy.
+    // Do not fail over a writing branch of a cross-database transaction: only the primary can run
+    // it, and the primary's error tells the user what to do.
     const isRefusedPart =
       request.transaction?.scope === 'part' &&
       request.access === 'write' &&
@@ -292,7 +314,7 @@ export class Forwarding {
     failed.push({ peerId, name, code, message })
     if (code === 'ERR_OVERLOADED' && !lastResort && asksAgain)
       steps.push({ peerId, lastResort: true })
-    // A begin that broke has kept nothing.
+    // Failover is safe if the request never started, or was only a BEGIN or a connection attempt.
     if (details['started'] === 'no' || !isStatement(request)) return
     if (request.access !== 'read')
       throw new MeshError(
@@ -311,7 +333,10 @@ export class Forwarding {
       )
   }
 
-  /** The first attempt that settles; null if a hedge is due, or a peer found to hang, before. */
+  /**
+   * Waits for the first attempt to succeed or fail. Returns null earlier if it is time to hedge, or
+   * if a peer is found to hang.
+   */
   async #nextSettled(walk: Walk): Promise<Settled | null> {
     const { running, hedgeDelayMs, silenced } = walk
     if (silenced.length > 0) return null
@@ -364,7 +389,8 @@ export class Forwarding {
       controller,
       settled: this.#ask(input, { peerId, via }, request, controller).then(
         (result) => {
-          // The span ends at the first batch: the rest of the time is the reader's.
+          // End the trace span at the first batch, because the remaining time depends on the
+          // client.
           span?.end()
           return { attempt, result }
         },
@@ -378,7 +404,10 @@ export class Forwarding {
     this.#watch(walk, attempt)
   }
 
-  /** Leaves the peer if it hangs, unless it may have run a write. */
+  /**
+   * Watches the attempt's peer, and fails over if it hangs. A statement that may write is not
+   * watched.
+   */
   #watch(walk: Walk, attempt: Attempt): void {
     const { request } = walk.input
     if (request.access !== 'read' && isStatement(request)) return
@@ -388,7 +417,8 @@ export class Forwarding {
         walk.silenced.push(attempt)
         walk.wake?.()
       } else if (walk.steps.length > 0 || walk.input.mayStay)
-        // Two peers must not begin one transaction.
+        // Abort this attempt before trying the next peer, so that two peers never begin the same
+        // transaction.
         controller.abort(
           new MeshError('ERR_PEER_UNREACHABLE', silenceOf(this.#deps.peerName(peerId)), {
             details: { started: 'unknown' },
@@ -414,7 +444,8 @@ export class Forwarding {
     try {
       return await input.ask(target, request, { signal: input.signal, controller })
     } catch (error) {
-      // A session may still wait for its connection at a silent replica.
+      // If the replica was given up as behind or hung, also cancel the session's pending connection
+      // to it.
       if (!isStatement(request) && copyBehind(error) !== null) controller.abort(error)
       throw explainStrictRefusal(error, this.#deps.peerName(peerId))
     } finally {
@@ -424,7 +455,10 @@ export class Forwarding {
   }
 }
 
-/** Null for a begin: the peer that lost the connection may still know the transaction's id. */
+/**
+ * Returns how many connections broke, if a retry after reconnecting is allowed; otherwise null. A
+ * BEGIN is never retried, because the peer may still hold a transaction with the same id.
+ */
 const breaksOf = ({ input: { request }, failed, breaks }: Walk): number | null =>
   isStatement(request) && failed.some(isBreak) ? breaks : null
 

@@ -2,8 +2,9 @@ import type { MeshError } from '../../base/errors.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
 /**
- * Whether a copy has found that a statement writes which was not placed as a write: no parser knew
- * it, or it reads a view over a sequence. Nothing has run, and it must be placed anew.
+ * Whether an error says that a statement writes, although it was not routed as a write. That
+ * happens if it could not be classified, or if it writes indirectly, as through a view that calls
+ * nextval(). The statement has had no effect, and must be routed again as a write.
  */
 export function isFoundToWrite(
   { access }: Pick<QueryRequest, 'access'>,

@@ -1,4 +1,6 @@
-/** Answers a query on the local node, and counts it until its batches end or its caller leaves. */
+/**
+ * Runs a query on the local node, and counts it as in flight until its result ends or is aborted.
+ */
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
@@ -13,11 +15,13 @@ export interface LocalRunDeps {
 }
 
 export interface LocalRunInput {
-  /** Runs the query on the engine, or takes the result from a shared read. */
+  /** Runs the query on the engine, or takes its result from the cache or from an identical read. */
   readonly execute: () => Promise<EngineResult>
   readonly route: RouteReport | null
   readonly signal: AbortSignal
-  /** Position for the caller, unless the query writes. */
+  /**
+   * The log position to report to the client, unless the query writes and so yields a newer one.
+   */
   readonly position?: string | undefined
   /** Called once when the query has ended. */
   readonly release: () => void
@@ -41,7 +45,8 @@ export async function runLocally(
     const result = await execute()
     const { format, header, warnings, batches } = result
     const positionNow = result.position?.bind(result) ?? (() => reached ?? null)
-    // From now on an abort ends the query, even if the reader keeps the batches.
+    // From here on, an abort releases the query, even if the client never finishes reading the
+    // batches.
     if (signal.aborted) finish()
     else signal.addEventListener('abort', finish, { once: true })
     return {
@@ -54,7 +59,7 @@ export async function runLocally(
           rows += batch.rows
         },
         handleCompleted: () => {
-          // Release first: the reported load is what the next query will find.
+          // Release the query first, so that the load in the trailer no longer includes it.
           finish()
           const position = positionNow() ?? reached
           trailer = {

@@ -1,6 +1,7 @@
 /**
- * Takes a query that proves long or large from a replica that may cancel it to the primary, before
- * its client has got a row. It goes on like one at a replica that is behind.
+ * Moves long or large reads from a PostgreSQL replica to the primary, if the replica may cancel
+ * them for a recovery conflict. The result is buffered, so that the move happens before the client
+ * has received a row. The read is then rerouted as if the replica were behind.
  */
 import { crc32 } from 'node:zlib'
 import type { Clock } from '../../base/time/clock.ts'
@@ -23,7 +24,10 @@ const REASON = 'The read is long or large, and a replica might cancel it'
 
 type Read = Pick<QueryRequest, 'sql' | 'parameters'>
 
-/** Whether the copy may cancel a read, for which its client has not chosen a replica. */
+/**
+ * Whether long reads should be moved away from this copy: it is a replica that may cancel them, and
+ * the client did not ask for it with a hint.
+ */
 export function limitsReads({ database, peerId, hints }: Visit): boolean {
   if (database.copyAt(peerId)?.mayCancelReads !== true || namesPlace(hints)) return false
   return database.local?.role !== 'replica' && database.cluster === null && database.hasWriter()
@@ -37,7 +41,10 @@ export class LongVisits {
     this.#clock = clock
   }
 
-  /** Returns the replica's whole answer; null if the read is long. `controller` cancels `run`. */
+  /**
+   * Runs a read at a replica and buffers its whole result. Returns null if the read takes too long,
+   * is too large, or is already known to be long. `controller` is used to cancel `run`.
+   */
   async ifShort(
     { database }: Visit,
     read: Read,
@@ -58,7 +65,10 @@ export class LongVisits {
     return null
   }
 
-  /** Explains the primary's answer to such a read, and learns from it whether the read is long. */
+  /**
+   * Wraps the primary's response to a long read that was moved from a replica. It sets the route's
+   * explanation, and records the read's duration and size for future routing.
+   */
   atPrimary(
     database: Database,
     read: Read,

@@ -1,6 +1,6 @@
 /**
- * Answers the questions of a session that has a server connection: whether its reads need a server
- * of their own, and whether the router would still choose the present one.
+ * Routing checks for a PostgreSQL session that already has a server connection: whether its reads
+ * need a different server than its writes, and whether it should move to a different copy.
  */
 import { ALL_WRITERS } from '../../base/core/clusters.ts'
 import type { Access } from '../../engines/engine.ts'
@@ -18,19 +18,26 @@ export type OpenSession = Pick<
 type Deps = Pick<RouterDeps, 'self' | 'readTimes' | 'databases' | 'localView' | 'balance' | 'clock'>
 
 /**
- * A move costs the servers as much as several short reads, whose queues come and go in bursts. So
- * of the sessions with shorter reads than this, one leaves a queue in this time.
+ * Rate limit for moving sessions to a shorter queue. Among sessions whose reads are shorter than
+ * this, only one moves in this interval. A move costs the servers as much as several short reads,
+ * and their queues are brief.
  */
 export const QUEUE_MOVE_MS = 50
-/** Below this multiple of the cost of forwarding, a better copy saves less than a review costs. */
+/**
+ * A read counts as short if it takes less than this multiple of the CPU time to forward it. For
+ * such a read, re-checking the route costs more than a better copy would save.
+ */
 const SHORT_AWAY_RATIO = 5
-/** Reviews and moves are this many times rarer where `isShortAway` holds. */
+/**
+ * Sessions with short reads that have already left the local copy re-check their route, and move,
+ * this many times less often.
+ */
 export const SHORT_AWAY_PATIENCE = 4
 
 export class OpenSessions {
   readonly #deps: Deps
   readonly #router: Router
-  /** By database: when a session last left a queue. */
+  /** For each database, the time at which a session last moved to a shorter queue. */
   readonly #movedMs = new WeakMap<object, number>()
 
   constructor(deps: Deps, router: Router) {
@@ -38,7 +45,10 @@ export class OpenSessions {
     this.#router = router
   }
 
-  /** Whether reads queue at the local server, and may leave it. Runs for each statement. */
+  /**
+   * Whether reads are queueing at the local server and could go elsewhere. Called for each
+   * statement.
+   */
   hasQueue(database: string): boolean {
     const { databases, balance } = this.#deps
     const { hasOtherCopies, cluster } = databases.get(database)
@@ -46,8 +56,8 @@ export class OpenSessions {
   }
 
   /**
-   * Plans a read with these hints. Unless that is split from the writes, the local copy takes
-   * everything, and a session need not classify its statements.
+   * Returns whether reads with these hints may run on a different server than writes. If not, the
+   * local copy takes everything, and a session need not classify its statements.
    */
   splitOf(
     database: string,
@@ -56,23 +66,25 @@ export class OpenSessions {
   ): Pick<Plan, 'isSplit' | 'stay'> {
     const local = this.#deps.localView(database)
     const { cluster, isWorker } = this.#deps.databases.get(database)
-    // A session stays with one server, which takes its reads and writes.
+    // With `writers=all`, a session uses one server for both its reads and its writes.
     if (cluster === ALL_WRITERS)
       return { isSplit: hints.localOnly === true && local.role !== 'primary', stay: 'has-room' }
     if (isWorker || local.role !== 'primary') return { isSplit: true, stay: null }
-    // An unknown strategy is the error of the statement that is placed.
+    // Ignore the strategy hint here. An invalid one is reported when a statement is actually
+    // routed.
     const read = questionOf({ database, hints: { ...hints, strategy: null }, costMs }, 'read')
     return this.#router.preview(read, local)[0]
   }
 
-  /** Whether a copy has so much to do that each of its sessions should look for itself. */
+  /** Whether a copy is so busy that each session there should check for a shorter queue itself. */
   isBusy(session: OpenSession, peerId: string): boolean {
     return this.#deps.balance?.isBusy(peerId) === true && !this.isShortAway(session, peerId)
   }
 
   /**
-   * Whether a short read has left the local copy. This host is then short of CPU, so that every
-   * peer seems to have a queue. A review for each read would cost as much as forwarding the read.
+   * Whether a session with short reads is using a remote copy although a local copy exists. This
+   * host is then short of CPU, which makes every peer seem to have a queue. Re-checking the route
+   * for each read would cost as much as forwarding the read.
    */
   isShortAway({ database, costMs = Infinity }: OpenSession, peerId: string): boolean {
     const { databases, readTimes, self } = this.#deps
@@ -80,13 +92,13 @@ export class OpenSessions {
     return costMs < shortMs && peerId !== self.peerId && databases.get(database).local !== null
   }
 
-  /** Whether a session should leave its copy's queue before its next read. */
+  /** Whether a session should move to a copy with a shorter queue before its next read. */
   leavesQueue(session: OpenSession, peerId: string): boolean {
     if (!this.isBusy(session, peerId) || this.#awaitsTurn(session, peerId)) return false
     return this.review(session, { peerId, leavesFor: 'queue' }).outcome === 'move'
   }
 
-  /** Decides whether a session should take a new connection for its next read. */
+  /** Decides whether a session should keep its server connection, or move to a different copy. */
   review(session: OpenSession, held: HeldCopy): Review {
     const { databases, clock } = this.#deps
     const review = this.#router.review(questionOf(session, 'read'), held)
@@ -96,7 +108,10 @@ export class OpenSessions {
     return review
   }
 
-  /** Beside a local copy, reads leave its queue at once, and long reads also that of a peer. */
+  /**
+   * Whether a session with short reads must wait before it moves to a shorter queue, because a
+   * different session has just moved. Sessions at the local copy never wait.
+   */
   #awaitsTurn(session: OpenSession, peerId: string): boolean {
     const { database, costMs = Infinity } = session
     const owner = this.#deps.databases.get(database)
@@ -107,7 +122,7 @@ export class OpenSessions {
     return this.#deps.clock.nowMs() - (this.#movedMs.get(owner) ?? -Infinity) < turnMs
   }
 
-  /** Returns the plan that a new connection would follow. */
+  /** Returns the routing decision that a new connection for this session would get now. */
   planFor(session: OpenSession, access: Access): Plan {
     const local = this.#deps.localView(session.database)
     return this.#router.preview(questionOf(session, access), local)[0]

@@ -1,9 +1,10 @@
 /**
- * Lets a session read its own writes on any copy. Each query of the session carries the position of
- * its last write. A copy that does not have the write within a moment passes the query on, to the
- * primary if there is one. If a failover lost the write, the session gets one error that says so.
+ * Implements read-your-writes across copies. Each query of a session carries the log position of
+ * the session's last write. If a copy does not reach that position quickly, it refuses the query,
+ * which then goes to a different copy, preferably the primary. If a failover lost the write, the
+ * session gets one error that says so.
  *
- * A read that must see other commits, because of its consistency, is passed on in the same way.
+ * A read whose consistency level requires other clients' commits is rerouted in the same way.
  */
 import type { ReadLevel } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -27,18 +28,22 @@ export interface OwnWritesDeps {
 export interface SessionQuery<R = QueryRequest, A = QueryResponse> {
   readonly request: R
   readonly hints: Pick<RouteHints, 'session' | 'localOnly'>
-  /** Whether a copy may refuse the query for its consistency, even without a session. */
+  /**
+   * True if a copy may refuse the query because of its consistency level, even without a session.
+   */
   readonly mayBeRefused: boolean
   readonly signal: AbortSignal
   readonly deadlineMs: number
-  /** `lacking`: PeerIds of the copies that do not have the write. */
+  /**
+   * Routes and runs the request, skipping the copies in `lacking`, which are known to be behind.
+   */
   readonly place: (request: R, lacking: ReadonlySet<string>) => Promise<A>
 }
 
 export const NONE_LACKING: ReadonlySet<string> = new Set()
 /**
- * Pause between two rounds over the copies: during a failover one may be about to become the
- * primary.
+ * Pause before all copies are tried again, after each was behind. During a failover, one of them
+ * may be about to become the primary.
  */
 const PAUSE_MS = 100
 
@@ -54,9 +59,9 @@ const nobody: ReadonlySet<string> = new Set([
 export class OwnWrites {
   readonly #deps: OwnWritesDeps
   readonly counters = {
-    /** Attempts at a copy that did not have the session's last write. */
+    /** Number of attempts that a copy refused because it lacked commits the query had to see. */
     copiesBehind: 0,
-    /** Lost writes that were reported to their session. */
+    /** Number of times that a session was told that a failover had lost its write. */
     writesLost: 0,
   }
 
@@ -64,10 +69,13 @@ export class OwnWrites {
     this.#deps = deps
   }
 
-  /** @throws MeshError ERR_WRITE_LOST, ERR_TOO_STALE, and what `place` throws */
+  /**
+   * Runs a query on a copy that has its session's last write.
+   * @throws MeshError ERR_WRITE_LOST, ERR_TOO_STALE; or any error that `place` throws
+   */
   run(query: SessionQuery): Promise<QueryResponse> {
     const { request, hints, place } = query
-    // For a forwarded query the entry node does the rest.
+    // For a query from a peer, that peer tracks the session and retries on other copies.
     if (request.visited.length > 0) return place(request, NONE_LACKING)
     if (hints.session !== null || request.after !== undefined) return this.#run(query)
     return query.mayBeRefused ? this.onFreshCopy(query) : place(request, NONE_LACKING)
@@ -93,10 +101,12 @@ export class OwnWrites {
     }
   }
 
-  /** Remembers the position that the answer ends with. */
+  /**
+   * Wraps a response, so that the log position it reports is stored as the session's last write.
+   */
   learning(response: QueryResponse, database: string, session: string | null): QueryResponse {
     if (session === null) return response
-    // The client may go on without reading the result of its write.
+    // Store the position now if it is known, because the client may never read its write's result.
     const early = response.position?.() ?? null
     if (early !== null) this.#deps.sessions.handlePosition(database, session, early)
     const batches = new PassedBatches(response.batches, {
@@ -108,7 +118,10 @@ export class OwnWrites {
     return { ...response, batches }
   }
 
-  /** Returns the position to go on with if another query of the session has reported the loss. */
+  /**
+   * Handles ERR_WRITE_LOST for a session. If a different query of the session has already reported
+   * the loss, returns the position with which to retry. Otherwise returns null.
+   */
   #handleLoss(
     database: string,
     session: string | null,
@@ -124,7 +137,7 @@ export class OwnWrites {
     return known !== null && known !== after && laterPosition(after, known) === known ? known : null
   }
 
-  /** Places the request again without each copy that lacks what it must see. */
+  /** Routes a request, and retries it on other copies as long as the chosen copy is behind. */
   async onFreshCopy<R extends Routable, A>(
     query: Omit<SessionQuery<R, A>, 'mayBeRefused'>,
     after?: string,
@@ -136,7 +149,10 @@ export class OwnWrites {
     const giveUpMs = Math.min(query.deadlineMs - ANSWER_MS, roundStartedMs + PRIMARY_WAIT_MS)
     const lacking = new Set<string>()
     let behind: MeshError | null = null
-    /** Time that the copies of this round took to refuse, without waits for one that restarts. */
+    /**
+     * The time that the copies took to refuse in this round, not counting waits for a restarting
+     * copy.
+     */
     let tookMs = 0
     for (;;) {
       try {
@@ -151,7 +167,8 @@ export class OwnWrites {
           continue
         }
         if (behind === null || !(error instanceof MeshError) || !nobody.has(error.code)) throw error
-        // The next round takes as long as this one, because each copy waits for the write.
+        // Give up unless there is time for another full round, in which each copy again waits for
+        // the write.
         if (clock.nowMs() + PAUSE_MS + tookMs >= giveUpMs) throw nowhereError(request, behind)
         await pause(clock, PAUSE_MS, signal)
         signal.throwIfAborted()
@@ -163,21 +180,26 @@ export class OwnWrites {
   }
 }
 
-/** PeerId of the copy that refused the query because it does not have the session's write. */
+/**
+ * If the error says that a copy lacked commits the query must see, returns its PeerId; else null.
+ */
 export function copyBehind(error: unknown): string | null {
   if (!(error instanceof MeshError) || error.code !== 'ERR_TOO_STALE') return null
   const { reason, copy } = error.details
   return reason === 'position' && typeof copy === 'string' ? copy : null
 }
 
-/** Whether a query must see a write. An empty position only asks for that of the next write. */
+/**
+ * Whether `after` holds a log position that the query must see. An empty string is no position: it
+ * only asks the server to report the position of the next write.
+ */
 export function isAfterWrite(after: string | undefined): after is string {
   return after !== undefined && after !== ''
 }
 
 /**
- * The copies that may have what the query must see. After some turned out to lack it, this is the
- * primary if there is one.
+ * Filters the peers to those that may have the commits a query must see. Once any copy has turned
+ * out to be behind, only the primary is returned, if it is available.
  */
 export function copiesWith(
   peers: readonly PeerView[],
@@ -197,7 +219,7 @@ export function copiesWith(
   return primaries.length > 0 ? primaries : able
 }
 
-/** The refusal of a copy that lacks commits which a read must see because of its consistency. */
+/** Returns the error for a copy that lacks commits which the read's consistency level requires. */
 export function behindError(database: string, copy: string, level: ReadLevel): MeshError {
   const consistency = shownLevel(level)
   const demand = level === 'latest' ? 'the default consistency' : `consistency=${level}`

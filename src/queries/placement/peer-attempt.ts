@@ -1,4 +1,4 @@
-/** One attempt to get the answer of a query from a peer, up to and including its first batch. */
+/** Sends a query to one peer, waits for its first batch, and reports the outcome and timing. */
 import type { QueryOutcome } from '../routing/core/feedback/feedback.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -11,14 +11,14 @@ import { toRequest } from '../../client/request.ts'
 export interface AttemptEnd {
   readonly database: string
   readonly outcome: QueryOutcome
-  /** Time from the dispatch to the first batch, or to the failure. */
+  /** Time from sending the query until its first batch arrived or it failed. */
   readonly firstRowMs: number
 }
 
-/** A peer, and the route to it. */
+/** The peer to send a query to, and the relay node to send it through, if any. */
 export interface PeerTarget {
   readonly peerId: string
-  /** PeerId of the relay on a two-hop route; null for a direct connection. */
+  /** PeerId of the node that relays the query; null for a direct connection. */
   readonly via: string | null
 }
 
@@ -31,11 +31,11 @@ export interface PeerAttemptDeps {
     options: { readonly signal: AbortSignal },
   ) => Promise<QueryResponse>
   readonly onDispatch: (peerId: string) => void
-  /** Called once for each dispatch. */
+  /** Called once for each query sent to a peer, when its first batch arrives or it fails. */
   readonly onOutcome: (peerId: string, attempt: AttemptEnd) => void
   /**
-   * Called when the answer has ended or was abandoned. Both times start at the dispatch:
-   * `roundTripMs` ends at the first batch, and `durationMs` at the last.
+   * Called when a peer's result has ended or was abandoned. `roundTripMs` is the time from sending
+   * the query to its first batch, and `durationMs` the time to its last.
    */
   readonly onDelivered: (
     peerId: string,
@@ -65,8 +65,8 @@ export function sendTo(
 const WHY_UNREADY_TIMEOUT_MS = 1_000
 
 /**
- * Finds out why the copy at a peer is not ready, which the peer says when it refuses a query. Null
- * if it gives no reason in time. Never rejects.
+ * Asks a peer why its copy is not ready, by sending it a test query and reading the error. Returns
+ * null if the peer gives no reason in time. Never rejects.
  */
 export async function askWhyUnready(
   deps: Pick<PeerAttemptDeps, 'self' | 'forward' | 'clock'>,
@@ -77,7 +77,7 @@ export async function askWhyUnready(
   const timer = deps.clock.setTimer(WHY_UNREADY_TIMEOUT_MS, () => {
     stop.abort()
   })
-  // Any statement gets the refusal; this one does no harm if the copy has become ready.
+  // A copy that is not ready refuses any statement. `SELECT 1` is harmless if it is ready by now.
   const probe: QueryRequest = {
     ...toRequest('SELECT 1', { database }),
     access: 'read',
@@ -94,7 +94,10 @@ export async function askWhyUnready(
   }
 }
 
-/** `signal` is the caller's; `controller` cancels this attempt alone. */
+/**
+ * Sends a query to a peer and waits for its first batch. `signal` cancels the whole query, and
+ * `controller` only this attempt.
+ */
 export async function askPeer(
   deps: PeerAttemptDeps,
   target: PeerTarget,
@@ -129,8 +132,9 @@ export async function askPeer(
     return { ...response, batches }
   } catch (error) {
     signal.removeEventListener('abort', abort)
-    // The caller must learn why the attempt was aborted, whatever the stream made of it. For a
-    // write that the caller has stopped, only the stream's error says whether something was kept.
+    // If the attempt was aborted, throw the abort reason rather than the stream's error. The
+    // exception is a write that the caller cancelled: only the stream's error says whether it
+    // committed.
     const isInDoubt = error instanceof MeshError && error.code === 'ERR_QUERY_AMBIGUOUS'
     const isOutcome = signal.aborted && (isInDoubt || mayCommit(request))
     const reason: unknown =
@@ -143,7 +147,10 @@ export async function askPeer(
   }
 }
 
-/** A peer that reports a faulty statement has answered: the fault is the client's. */
+/**
+ * Classifies an error for the peer's health statistics. An SQL error counts as `answered`, because
+ * it is the client's fault and not the peer's.
+ */
 function outcomeOf(reason: unknown): QueryOutcome {
   if (!(reason instanceof MeshError)) return 'broken'
   switch (reason.code) {

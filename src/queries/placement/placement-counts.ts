@@ -1,15 +1,18 @@
-/** Counts where queries were placed. Transactions have counters of their own. */
+/** Counts the routing decisions for single queries. Transactions are counted elsewhere. */
 import type { RouteReport } from '../../query-protocol/wire/types.ts'
 import { isStatement, type Routable } from './routable.ts'
 
 export interface PlacementCounters {
-  /** Decisions about queries that entered the mesh at this node. */
+  /** Number of routing decisions for queries from this node's own clients, as opposed to peers. */
   ofClients: number
   local: number
   forwarded: number
   localOverloaded: number
   refused: number
-  /** Queries that found only peers ejected for their errors, or only overloaded peers. */
+  /**
+   * Number of queries for which only ejected peers were left. `allOverloaded` is the same for
+   * overloaded peers.
+   */
   allEjected: number
   allOverloaded: number
 }
@@ -44,7 +47,10 @@ export class PlacementCounts {
     else this.counters.localOverloaded++
   }
 
-  /** A query on a private engine had no choice, and counts only if the node is overloaded. */
+  /**
+   * Counts a query that ran locally. Queries on the node's own monitoring tables cannot run
+   * anywhere else, so they are counted only if the node is overloaded.
+   */
   countLocal(request: Routable, decision: 'local' | 'local-overloaded', isPrivate: boolean): void {
     if (decision === 'local-overloaded') this.countDecision(request, 'localOverloaded')
     else if (!isPrivate) this.countDecision(request, 'local')

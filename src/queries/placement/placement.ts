@@ -1,6 +1,6 @@
 /**
- * Places queries, transactions and the sessions of PostgreSQL clients. All take the same way to a
- * copy (dispatch.ts), and differ only in what they do there.
+ * Routes ("places") queries, transactions and PostgreSQL sessions. All three reach a copy through
+ * dispatch.ts. This class supplies what each of them does at the copy, and the consistency checks.
  */
 import { anySignal } from '../../base/any-signal.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -40,13 +40,15 @@ const ANY_WRITER: WriterWishes = { home: null, isSession: true, coordinator: nul
 
 type Run = (request: QueryRequest) => Promise<QueryResponse>
 
-/** The facts that the placement collects about a read. */
+/** The cost estimate and timing that are tracked while one read is routed and run. */
 interface PlacedRead {
   readonly costMs?: number | undefined
   readonly claim?: Claim
-  /** When the request went to a copy, which is after any question. */
+  /** When the request was sent to its copy, after any wait for the primary's log position. */
   sentMs: number
-  /** Whether it has proved too long for a replica. Only a read of this node's client has it. */
+  /**
+   * True if the read proved too long for a replica. Defined only for reads of this node's clients.
+   */
   isLong?: boolean
 }
 
@@ -57,7 +59,9 @@ export class Placement {
   readonly router: Router
   readonly dispatch: Dispatch
   readonly openSessions: OpenSessions
-  /** Null without a record of reads. */
+  /**
+   * Moves stalled or failed reads to a different copy; null if read times are not being recorded.
+   */
   readonly rescues: Rescues | null
 
   constructor(deps: PlacementDeps) {
@@ -76,8 +80,8 @@ export class Placement {
   }
 
   /**
-   * Places a query or the begin of a transaction, on a copy that has the session's last write.
-   * @throws MeshError the refusal, and whatever the node that runs the request answers
+   * Routes and runs a query or a BEGIN, on a copy that has the session's last write.
+   * @throws MeshError if no copy takes the request, or the error of the node that ran it
    */
   place(placed: PlacedRequest): Promise<QueryResponse> {
     const { request, signal, hints, tables } = placed
@@ -88,7 +92,9 @@ export class Placement {
       mayRead && isEntry
         ? this.#placeRead(placed, attempt)
         : this.#place(placed, { sentMs: 0 }, attempt)
-    // A peer that has sent a read here takes it elsewhere if the local engine stalls.
+    // Decide whether the read may be abandoned at its copy. A client's read needs a second copy to
+    // go to. A peer's read is refused if the local engine stalls, and that peer then retries
+    // elsewhere.
     const mayLeave = isEntry
       ? owner.hasOtherCopies && owner.cluster === null
       : !request.lastResort && owner.local?.engine.stall !== undefined
@@ -103,7 +109,9 @@ export class Placement {
     })
   }
 
-  /** Places a read of this node's client by the balance of reads, and learns from its answer. */
+  /**
+   * Routes and runs a read from one of this node's clients, and records its duration for routing.
+   */
   async #placeRead(placed: PlacedRequest, attempt: Try): Promise<QueryResponse> {
     const { balance, readTimes, readShares, databases, clock } = this.#deps
     const { database, access, sql, isOfNode } = placed.request
@@ -119,7 +127,8 @@ export class Placement {
       const running = Math.max(read.claim.runningAtStart, balance?.at(peerId).count ?? 1)
       if (response.route.failedAttempts.length === 0)
         readTimes?.handleEnd({ database, peerId, sql, isRead: true, durationMs, running })
-      // A statement that no parser here knew may have written at the primary.
+      // Do not count an unclassified statement as a read if it ran at the primary: it may have
+      // written.
       if (access === 'read' || !databases.get(database).isPrimaryAt(peerId)) {
         const stay = read.isLong ? 'long-read' : read.claim.stayAt(peerId)
         if (isOfNode !== true) readShares?.count(database, peerId, stay)
@@ -164,14 +173,15 @@ export class Placement {
           }
           const run = (): Promise<QueryResponse> => at(visit.peerId, start)
           if (!mayLeaveReplica(covered, visit)) return run()
-          // A begin that is under way stays, since two copies must not begin one transaction.
+          // If the replica hangs, abandon a query. Do not abandon a BEGIN that has started, because
+          // two copies must never begin the same transaction.
           return isStatement(covered)
             ? dropIfSilent(visit, run, ({ batches }) => batches[Symbol.asyncIterator]().return?.())
             : abortIfSilent(visit, new AbortController(), run)
         }),
       there: (given, visit, target, signals) => {
         const isLimited = read.isLong !== undefined && !mayCommit(given) && limitsReads(visit)
-        // The peer refuses a write that is sent as a read, so the statement may safely run again.
+        // Mark the statement as a read. The peer then refuses it if it writes, so a retry is safe.
         const asked: QueryRequest = isLimited ? { ...given, access: 'read' } : given
         const visitCopy = (): Promise<QueryResponse> =>
           this.#consistently(visit, forPeer(asked, visit.hints), signal, (covered) => {
@@ -203,9 +213,9 @@ export class Placement {
   }
 
   /**
-   * Gets a session its connection. The node does not see the writes on it, so the caller reports
-   * them to the owner of the database.
-   * @throws MeshError as the begin of a transaction
+   * Chooses a copy for a PostgreSQL session and gets a server connection there. This class does not
+   * see writes on that connection, so the caller must report them to the `Database` object.
+   * @throws MeshError the same errors as `place`
    */
   connect<Connection>(asked: ConnectRequest<Connection>): Promise<Connected<Connection>> {
     const { signal, left, access } = asked
@@ -259,7 +269,8 @@ export class Placement {
           const { database, peerId, consistency } = visit
           if (isAfterWrite(after) && !database.isPrimaryAt(peerId))
             await database.untilLocalHas(after, signal).catch((error: unknown) => {
-              // The session asks the primary itself whether a failover has lost its write.
+              // Treat a lost write as "this copy is behind". The session then goes to the primary,
+              // and checks there whether a failover really lost its write.
               const isLost = error instanceof MeshError && error.code === 'ERR_WRITE_LOST'
               throw isLost ? behindError(database.name, peerId, consistency) : error
             })
@@ -269,7 +280,8 @@ export class Placement {
         onceFresh(sent, visit, async ({ after = '' }, permit) => {
           if (!(await visit.database.reads.reaches(peerId, after)))
             throw behindError(request.database, peerId, visit.consistency)
-          // The peer may have been given up meanwhile. That reason lets the next one try.
+          // If this attempt was aborted during the wait, throw the abort reason, which triggers
+          // failover.
           controller.signal.throwIfAborted()
           try {
             const connection = await at(peerId, () =>
@@ -306,18 +318,23 @@ export class Placement {
     }
   }
 
-  /** Remembers for the session the position that the answer to a commit ends with. */
+  /** Wraps a commit's response, so that its log position is stored as the session's last write. */
   learning(response: QueryResponse, database: string, session: string | null): QueryResponse {
     return this.#ownWrites.learning(response, database, session)
   }
 
-  /** A write ran, or may have run: older results must not answer reads any more. */
+  /**
+   * Records that a write ran or may have run, so that later reads do not get older cached results.
+   */
   handleWritten(database: string, session: string | null, peerId: string): void {
     this.dispatch.handleSessionWrite(database, session, peerId)
     this.#deps.databases.get(database).handleWritten()
   }
 
-  /** Null if the read is not recorded. */
+  /**
+   * Returns the record of what this client has read so far, used to warn if a later read sees older
+   * data. Returns null if the database does not track that.
+   */
   readerOf(database: Database, { connection }: QueryRequest, hints: RouteHints): Reader | null {
     if (!database.recordsReads) return null
     const record =
@@ -328,13 +345,19 @@ export class Placement {
     return { record, isCompared: !namesLevel(hints) }
   }
 
-  /** Adds the node that the session or its tables prefer. Only the entry node knows them. */
+  /**
+   * Adds a hint for the node that the session or its tables prefer. Queries from peers are left
+   * unchanged, because only the node that the client asked tracks its session.
+   */
   #withSession(request: Routable, hints: RouteHints, tables: readonly string[]): RouteHints {
     if (request.visited.length > 0) return hints
     return withTarget(hints, this.#deps.sessions.targetOf(request.database, hints.session, tables))
   }
 
-  /** Runs a request at a copy. This is the only way there, and a read takes it with a permit. */
+  /**
+   * Runs a request at its chosen copy. Every query goes through here, so that no read reaches a
+   * copy without passing the consistency check.
+   */
   #consistently(
     visit: Visit,
     request: QueryRequest,
@@ -346,7 +369,8 @@ export class Placement {
     const isHere = peerId === this.#deps.self.peerId
     const isForwarded = request.visited.length > 0
     if (isForwarded) checkPrimary(database, peerId, request)
-    // The entry node takes this copy for the primary, which it may have ceased to be.
+    // A peer sends a strong DuckDB read here because it believes this copy is the primary. That may
+    // no longer be true, so check the read here as well.
     const isUnchecked =
       hints.consistency === 'strong' && isHere && database.local?.engine.kind === 'duckdb'
     const isOrdered = !isForwarded || isUnchecked
@@ -356,7 +380,8 @@ export class Placement {
       const isPlain = !isOrdered || (isHere && reader === null)
       return isPlain ? send(sent) : inOrder(visit, reader, () => send(sent))
     }
-    // The node that runs a read knows the age of its copy best.
+    // Check the staleness limit only for the local copy or a directly connected server. A peer
+    // checks its own copy, because it knows that copy's lag best.
     const checksAge =
       hints.maxStalenessMs !== null && (isHere || database.listedAt(peerId) !== undefined)
     const read =

@@ -8,7 +8,7 @@ import { askWhyUnready } from './peer-attempt.ts'
 import type { PlacementDeps, Attempted } from './types.ts'
 import { isStatement, type Routable } from './routable.ts'
 
-/** Refusals that copies which are not ready may explain. */
+/** Refusal codes for which it is worth asking the unready copies why they are not ready. */
 const blameCopies: ReadonlySet<string> = new Set([
   'ERR_NO_HEALTHY_PEER',
   'ERR_NO_PRIMARY',
@@ -37,7 +37,7 @@ export async function refusalError(
       : []
   const suggestion =
     code === 'ERR_DATABASE_UNKNOWN' ? didYouMean(database, deps.databases.names()) : ''
-  // What the copies say comes first: the router knows only that they are not ready.
+  // Put the copies' own reasons first, because the router only knows that they are not ready.
   const message = [own?.message, ...elsewhere, explanation.reason + suggestion, among?.reason]
     .filter((sentence) => typeof sentence === 'string')
     .reduce((all, next) => `${all.replace(/\.$/, '')}. ${next}`)
@@ -48,7 +48,10 @@ export async function refusalError(
   })
 }
 
-/** `NAME: reason` for the copies at peers that are not ready and say why. */
+/**
+ * Asks the peers whose copies are not ready for the reason. Returns texts of the form `NAME:
+ * reason`.
+ */
 function unreadyReasons(deps: PlacementDeps, request: Routable): Promise<readonly string[]> {
   const { databases, peerName } = deps
   return databases.get(request.database).unreadyReasons(async (peerId) => {
@@ -57,7 +60,9 @@ function unreadyReasons(deps: PlacementDeps, request: Routable): Promise<readonl
   })
 }
 
-/** The local engine, if the request begins a transaction and the engine has none. */
+/**
+ * Returns the local engine if the request needs transactions and that engine lacks them; else null.
+ */
 export function withoutTransactions(
   { databases }: PlacementDeps,
   { database, transaction }: Routable,

@@ -1,4 +1,7 @@
-/** Runs a query, or the wait for a connection, again at another copy when rescues.ts says so. */
+/**
+ * Runs a read or a connection attempt, and retries it at a different copy if its copy stalls or
+ * fails. rescues.ts decides when that happens.
+ */
 import { background } from '../../base/background.ts'
 import { notStarted, type MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -11,29 +14,31 @@ import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { Departure } from '../routing/core/record/read-record.ts'
 import { faultAt, type Rescues, type WaitingRead } from './rescues.ts'
 
-/** One placement of the read. */
+/** One attempt to route and run a read that may later be retried at a different copy. */
 export interface Try {
-  /** Also aborts when the read leaves its copy. */
+  /** Aborts when the caller cancels, and also when the read is abandoned at its current copy. */
   readonly signal: AbortSignal
   readonly left: readonly Departure[]
   readonly mayLeave: boolean
-  /** Runs the work at a copy. */
+  /** Runs `work` at the copy `peerId`, and watches whether that copy takes too long. */
   readonly at: <T>(peerId: string, work: () => Promise<T>) => Promise<T>
-  /** Unlinks `signal` from the caller's. Call it when the result has ended. */
+  /** Removes the abort listener from the caller's signal. Call it when the result has ended. */
   readonly release: () => void
 }
 
 export interface RescuedErrand<T> extends Pick<WaitingRead, 'texts' | 'question'> {
   readonly owner: Database
   readonly signal: AbortSignal
-  /** The copies that the read has left before, for which its caller answers. */
+  /** Copies that the read had abandoned before this call. The caller reports on those itself. */
   readonly left?: readonly Departure[] | undefined
   readonly run: (attempt: Try) => Promise<T>
-  /** Takes a result that has come after the read had left. */
+  /** Releases a result that arrives after the read was abandoned at that copy. */
   readonly drop: (late: T) => unknown
 }
 
-/** A try at a read that no other copy could take. */
+/**
+ * Returns an attempt that is not watched for stalls, for a read that cannot move to another copy.
+ */
 export function onlyTry(signal: AbortSignal, left: readonly Departure[] = []): Try {
   return { signal, left, mayLeave: false, at: (_, work) => work(), release: () => undefined }
 }
@@ -95,7 +100,7 @@ export async function runRescued<T>(
   }
 }
 
-/** Waits for the first rows, since some engines begin to work only when they are asked for rows. */
+/** Waits for the first batch of a response, as some engines start only when rows are requested. */
 export async function withFirstBatch(
   response: QueryResponse,
   attempt: Try,
@@ -105,7 +110,7 @@ export async function withFirstBatch(
   return { ...response, batches }
 }
 
-/** Lists the copies that the read has left among its failed attempts. */
+/** Adds the copies that a read abandoned to the failed attempts in its route report. */
 export function withDepartures(
   response: QueryResponse,
   left: readonly Departure[],
@@ -123,14 +128,17 @@ export function withDepartures(
 function faultIn(error: unknown, { owner, peerId }: WaitingRead): Departure | null {
   const code = faultOf(error)
   if (code === null) return null
-  // The files of a source are the truth. A follower would answer from the version before.
+  // Do not fail over if a data file is damaged at the source copy. A follower would hide the
+  // problem by answering from an older version of the file.
   const isSource = owner.primary?.peerId === peerId
   if (isSource && code === 'damaged' && isOfDataFile(error as MeshError)) return null
   const { kind, sqlState = kind } = (error as MeshError).details
   return faultAt(peerId, code, sqlState)
 }
 
-/** The refusal of a peer's read, which the peer then sends to another copy. */
+/**
+ * Returns the error for a peer's read that stalled here. It makes the peer try a different copy.
+ */
 function stalledError({ name }: Database, departure: Departure): MeshError {
   return notStarted('ERR_OVERLOADED', `the copy of ${name} ${describeTrouble(departure)}`)
 }

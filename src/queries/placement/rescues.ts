@@ -1,8 +1,7 @@
 /**
- * Takes a read away from a copy that keeps it waiting or fails it, while another copy could answer.
- * The queries of the library, the reads of PostgreSQL clients and their waits for a connection all
- * follow these rules. The record of reads says what is overdue
- * (routing/core/record/read-record.ts).
+ * Decides when to abandon a read at a copy that stalls or fails, and retry ("rescue") it at a
+ * different copy. The same rules apply to library queries, to PostgreSQL clients' reads, and to
+ * their waits for a connection. routing/core/record/read-record.ts says when a read is overdue.
  */
 import { guarded } from '../../base/background.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -19,26 +18,38 @@ import type { RouteQuestion, Router, RouterDeps } from '../routing/router.ts'
 const INTERNAL_ERROR = 'XX000'
 const CHECK_MS = 100
 const DEPARTURES_MAX = 2
-/** A new connection to a far copy takes this many round trips, which are no delay of the copy. */
+/** Network round trips allowed for connecting to a copy. That time does not count as a stall. */
 const ROUND_TRIPS = 8
 
-/** A read at a copy, of whose answer the client has seen nothing. */
+/** A read that is waiting at a copy, and has not yet delivered anything to its client. */
 export interface WaitingRead {
   readonly owner: Database
   readonly peerId: string
-  /** When the copy got the read; null while no copy has it. */
+  /** When the read was sent to its current copy; null while it is not waiting at any copy. */
   sinceMs: number | null
-  /** Whether `Rescues` has it on its list, which it leaves some time after the wait. */
+  /** True while the read is in the watch list of `Rescues`, which removes finished reads lazily. */
   isWatched: boolean
-  /** The copies that it has left so far. */
+  /** The copies that this read has abandoned so far, each with the reason. */
   readonly left: Departure[]
-  /** Its statements: none while it waits for a connection, and null if they are no reads. */
+  /**
+   * Returns the read's SQL texts: empty while it waits for a connection, null if they are not
+   * reads.
+   */
   texts(): readonly string[] | null
-  /** The stored code of its database, as far as this node knows it. */
+  /**
+   * Returns what this node knows about the database's views and functions, to check for side
+   * effects.
+   */
   codeMaps(): ReadonlyArray<CodeMap | null>
-  /** The question for its plan. Null for a read of a peer, which finds another copy itself. */
+  /**
+   * Returns the router's input for this read. Null for a read from a peer, which reroutes it
+   * itself.
+   */
   question(): RouteQuestion | null
-  /** Called at most once for each wait. It calls `handleLeft` or `handleStuck` in turn. */
+  /**
+   * Called at most once per wait, when the read is overdue. It should call `handleLeft` if the read
+   * moves, or `handleStuck` if it cannot.
+   */
   onOverdue(departure: Departure): void
 }
 
@@ -50,7 +61,9 @@ export interface RescuesDeps extends Pick<RouterDeps, 'localView' | 'balance'> {
 export class Rescues {
   readonly #deps: RescuesDeps
   readonly #router: Pick<Router, 'preview'>
-  /** One timer serves all reads, since nearly all are answered long before it fires. */
+  /**
+   * The reads being watched for stalls. They share one timer, as nearly all finish before it fires.
+   */
   readonly #waiting = new Set<WaitingRead>()
   #hasTimer = false
 
@@ -65,14 +78,17 @@ export class Rescues {
     if (!this.#hasTimer) this.#checkSoon()
   }
 
-  /** Whether a read that a copy has failed should run at another one. */
+  /**
+   * Whether a read that failed because of a fault of its copy should be retried at a different one.
+   */
   mayLeaveAfter(read: WaitingRead, fault: Departure): boolean {
     const [record, nowMs] = [this.#recordOf(read), this.#deps.clock.nowMs()]
     const [outline] = outlinesOf(read) ?? []
     const { code } = fault
     const canLeave = mayLeave(read) && this.#otherCopy(read, fault) !== null
     if (outline === undefined || code === 'frozen' || code === 'no-connection') return canLeave
-    // Two replicas may share their damage, but a third copy would be used up like the others.
+    // If the same fault has now occurred at two copies, blame the statement and stop retrying. The
+    // exception is damage while a third copy is available, because two replicas may share damage.
     if (read.left.some((one) => one.code === code) && (!canLeave || isExhaustion(code)))
       record.handleFailsEverywhere(nowMs, outline, fault)
     return canLeave && !record.failsEverywhere(nowMs, outline, fault)
@@ -83,16 +99,20 @@ export class Rescues {
     this.#recordOf(read).handleDeparture(this.#deps.clock.nowMs(), departure, outlinesOf(read)?.[0])
   }
 
-  /** A read that cannot leave is overdue, or has met damage. Later reads need not do so. */
+  /**
+   * Records that a read which cannot move is overdue or hit damage, so later reads can avoid its
+   * copy.
+   */
   handleStuck(read: WaitingRead, trouble: Departure): void {
     const [outline] = outlinesOf(read) ?? []
-    // Trouble that a read has met at two copies is its own.
+    // If the read already had trouble at a different copy, blame the read and not this copy.
     if (outline === undefined || read.left.length > 0) return
     this.#recordOf(read).handleStuck(this.#deps.clock.nowMs(), trouble, outline)
   }
 
   /**
-   * A copy has answered a read that had left others, and so has shown whether they are to blame.
+   * Records that a read was answered after it had abandoned other copies. Its duration here shows
+   * whether those copies were at fault, or the read is slow everywhere.
    */
   handleAnswered(read: WaitingRead, durationMs: number): void {
     const [record, nowMs] = [this.#recordOf(read), this.#deps.clock.nowMs()]
@@ -108,7 +128,8 @@ export class Rescues {
     clock.setTimer(CHECK_MS, () => {
       this.#hasTimer = false
       const nowMs = clock.nowMs()
-      // A late timer means that this process has stood still, and has yet to read the answers.
+      // Skip this check if the timer fired late: this process was stalled, and answers may be
+      // waiting unread.
       if (nowMs - dueMs < OVERDUE.ifUnwellMs)
         for (const read of [...this.#waiting]) this.#check(read, nowMs)
       if (this.#waiting.size > 0 && !this.#hasTimer) this.#checkSoon()
@@ -137,9 +158,10 @@ export class Rescues {
     const hereMs = nowMs - sinceMs
     const waitedMs = hereMs - (owner.copyAt(peerId)?.roundTripMs ?? 0) * ROUND_TRIPS
     if (waitedMs < record.overdueMs(nowMs, peerId, outlines)) return null
-    // A read that is overdue at a second healthy copy is slow everywhere.
+    // Do not move a read that is already overdue at its second healthy copy: it is slow everywhere.
+    // Moves away from a healthy copy are also rate-limited.
     if (!record.mayDepart(nowMs, peerId, read.left.length > 0)) return null
-    // A copy that answers other reads has connections, which come free in turn.
+    // Keep waiting for a connection if the copy is answering other reads, as one will soon be free.
     if (outlines.length === 0 && record.hasAnsweredSince(sinceMs, peerId)) return null
     const code = outlines.length === 0 ? 'no-connection' : 'overdue'
     const other = this.#otherCopy(read, { peerId, code })
@@ -153,7 +175,8 @@ export class Rescues {
   }
 
   /**
-   * Returns the copy that would get the read next; null if it would come back to one it has left.
+   * Returns the copy that routing would choose next for the read; null if there is no new copy to
+   * try.
    */
   #otherCopy(read: WaitingRead, departure: Departure): { peerId: string; isWell: boolean } | null {
     const question = read.question()
@@ -174,9 +197,11 @@ export class Rescues {
   }
 }
 
-/** `error` is the SQLSTATE, or the kind of another engine's error. */
+/**
+ * Builds the record of a fault at a copy. `error` is the SQLSTATE, or another engine's error kind.
+ */
 export function faultAt(peerId: string, code: CopyFault, error: unknown): Departure {
-  // PostgreSQL gives this code to damage, but also to the errors of extensions and to races.
+  // Do not treat XX000 as damage: PostgreSQL also uses it for errors in extensions and for races.
   if (error === INTERNAL_ERROR) return { peerId, code: 'failing', error: `error ${error}` }
   return { peerId, code, ...(typeof error === 'string' && { error: `error ${error}` }) }
 }
@@ -185,7 +210,10 @@ function mayLeave({ left, peerId }: WaitingRead): boolean {
   return left.length < DEPARTURES_MAX && left.every((one) => one.peerId !== peerId)
 }
 
-/** A second run would repeat what the first has done outside its transaction. */
+/**
+ * Whether the read may have side effects outside its transaction, such as through `dblink`. A retry
+ * would repeat them.
+ */
 function mayEscape(read: WaitingRead): boolean {
   return read.codeMaps().some((map) => read.texts()?.some((sql) => map?.mayEscape(sql)))
 }

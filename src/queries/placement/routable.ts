@@ -1,4 +1,6 @@
-/** A query, the begin of a transaction, or a session's need for a connection. */
+/**
+ * Anything that can be routed: a query, a BEGIN, or a session's request for a server connection.
+ */
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
 export type Routable = Pick<
@@ -14,14 +16,16 @@ export type Routable = Pick<
 > &
   Partial<Pick<QueryRequest, 'sql' | 'parameters'>>
 
-/** The fields of a request that enters the mesh here. */
+/** The default fields of a request that comes from a client, and was not forwarded by a peer. */
 export const FROM_CLIENT = { visited: [], lastResort: false, explain: false } as const
 
 export function isConnection({ sql }: Pick<Routable, 'sql'>): boolean {
   return sql === undefined
 }
 
-/** A begin or a connection keeps nothing if it breaks, but two copies must not get it at once. */
+/**
+ * Whether the request is a single SQL statement, rather than a BEGIN or a request for a connection.
+ */
 export function isStatement(request: Pick<Routable, 'sql' | 'transaction'>): boolean {
   return request.transaction === undefined && !isConnection(request)
 }

@@ -1,9 +1,9 @@
 /**
- * Keeps related queries on one node. The reads of a session go to the node that served the last
- * one. After a write, the session remembers its position, and each copy can tell whether it has the
- * write (own-writes.ts). Databases without positions, such as a DuckDB file that nobody follows,
- * leave only a time window: for a while after the write, the session reads at the node that took
- * it.
+ * Keeps the queries of a named session on one node: each read goes to the node that served the
+ * previous one. After a write, the session stores the write's log position, so that any copy can
+ * check whether it has the write (own-writes.ts). Some databases have no positions, such as a
+ * DuckDB file without followers. There, the session reads from the node that took its write for a
+ * fixed time.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
 import { ClientRecord } from '../../databases/copies/client-record.ts'
@@ -16,36 +16,45 @@ import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
 export interface SessionsDeps {
   readonly affinity: SessionAffinity
-  /** Time after a write during which the session reads from the node that took it. */
+  /** How long after a write the session must read from the node that ran the write. */
   readonly readYourWritesMs: number
-  /** Whether forwarded reads of one table go to one peer, which then has the table in memory. */
+  /**
+   * Whether forwarded reads of a table all go to the same peer, so that only that peer caches it.
+   */
   readonly isTableAffine?: boolean
   /** Remembers which peers have read which tables for this node. */
   readonly warmPeers?: WarmPeers
   readonly clock: Clock
 }
 
-/** The node that a query's session or tables prefer. */
+/** The node that a query should go to because of its session or its tables. */
 export interface SessionTarget {
   /**
-   * `written`: the query must run on that node until the session's write is old. `session`: it runs
-   * there while the node is healthy. `tables`: that node comes first if the query is forwarded.
+   * Why that node is preferred. `written`: the session just wrote there, so the query must run
+   * there. `session`: the query runs there while the node is healthy. `tables`: the node has the
+   * tables in memory, so it comes first if the query is forwarded.
    */
   readonly why: 'written' | 'session' | 'tables'
   readonly peerId: string
-  /** Time until the preference ends; null if it has no time limit. */
+  /** Time until the session stops preferring this node; null if there is no time limit. */
   readonly forMs: number | null
 }
 
-/** Maximum number of remembered writers, and of readers. The oldest is forgotten first. */
+/**
+ * Maximum number of remembered sessions that wrote, and separately of sessions that only read. The
+ * oldest is forgotten first.
+ */
 const SESSIONS_MAX = 10_000
 
 export class Sessions {
   readonly #deps: SessionsDeps
   readonly #writers = new RecentMap<string, ClientRecord>(SESSIONS_MAX)
-  /** Kept apart, so that no number of readers makes the node forget a write. */
+  /**
+   * Sessions that have only read. They have their own map, so they cannot evict a session that
+   * wrote.
+   */
   readonly #readers = new RecentMap<string, ClientRecord>(SESSIONS_MAX)
-  /** Databases whose engines report positions. */
+  /** Names of the databases whose engines report log positions. */
   readonly #positioned = new Set<string>()
 
   constructor(deps: SessionsDeps) {
@@ -57,7 +66,7 @@ export class Sessions {
     return this.#writers.get(key) ?? this.#renew(this.#readers, key)
   }
 
-  /** Returns the target of a query, or null if it may run anywhere. Changes nothing. */
+  /** Returns the node that a query's session or tables prefer, or null. Has no side effects. */
   targetOf(
     database: string,
     session: string | null,
@@ -73,8 +82,9 @@ export class Sessions {
     const key = keyOf(database, session)
     const write = this.#recentWrite(key)
     if (write !== null) {
-      // Without its position the write is under way, or its answer was lost. In a failover its node
-      // may be gone, and the session must go on elsewhere.
+      // The write's position is unknown: it is still running, or its response was lost. If the
+      // database has positions, only prefer the write's node, because that node may be gone after a
+      // failover.
       return this.#positioned.has(database)
         ? { why: 'session', peerId: write.peerId, forMs: null }
         : write
@@ -83,7 +93,10 @@ export class Sessions {
     return peerId === null ? null : { why: 'session', peerId, forMs: null }
   }
 
-  /** Records that a node ran, or may have run, a query. An unknown access counts as a write. */
+  /**
+   * Records that a node ran, or may have run, a session's query. Unclassified queries count as
+   * writes.
+   */
   handleQuery(
     { database, access }: Pick<QueryRequest, 'database' | 'access'>,
     session: string | null,
@@ -94,23 +107,29 @@ export class Sessions {
     const nowMs = clock.nowMs()
     const key = keyOf(database, session)
     if (access !== 'read') this.#renew(this.#writers, key).pending = { peerId, atMs: nowMs }
-    // A read that had to follow its write binds nothing, or writers would stay with the primary.
+    // Do not bind the session to a node that it read from only because of a recent write. Otherwise
+    // every session that writes would stay on the primary.
     else if (this.#recentWrite(key) === null) affinity.bind(nowMs, key, peerId)
   }
 
-  /** Null if the session wrote nothing, or its engine has no positions. */
+  /**
+   * Returns the log position of the session's last write; null if there is none, or it is unknown.
+   */
   positionOf(database: string, session: string): string | null {
     const position = this.#writers.get(keyOf(database, session))?.position ?? ''
     return position === '' ? null : position
   }
 
-  /** Records where the session's last write is. From now on it may read on any copy. */
+  /**
+   * Stores the log position of the session's last write. Any copy that has reached it may then
+   * answer.
+   */
   handlePosition(database: string, session: string, position: string): void {
     this.#positioned.add(database)
     this.#renew(this.#writers, keyOf(database, session)).handlePosition(position)
   }
 
-  /** Records that a peer answered a read of those tables. */
+  /** Records that a peer answered a read of these tables, and so probably has them in memory. */
   handleTables(
     database: string,
     tables: readonly string[],
@@ -124,7 +143,9 @@ export class Sessions {
       affinity.bind(nowMs, tablesKeyOf(database, tables), peerId)
   }
 
-  /** Adds to each peer how much of those tables it has read recently. */
+  /**
+   * Returns the peers with `warmTables` set: the share of these tables that each has read recently.
+   */
   warmed(
     peers: readonly PeerView[],
     database: string,
@@ -144,7 +165,10 @@ export class Sessions {
     return record
   }
 
-  /** The node of a write that has no position, for as long as reads must follow it there. */
+  /**
+   * Returns the node of the session's last write, if that write has no known log position and is
+   * recent enough that reads must still go there.
+   */
   #recentWrite(key: string): SessionTarget | null {
     const { readYourWritesMs, clock } = this.#deps
     const write = this.#writers.get(key)?.pending ?? null
@@ -167,7 +191,7 @@ function keyOf(database: string, session: string): string {
   return sessionKeyOf(`${database}/${session}`)
 }
 
-/** The order of the tables in a statement does not matter. */
+/** Returns the affinity key for a set of tables, independent of their order in the statement. */
 function tablesKeyOf(database: string, tables: readonly string[]): string {
   return affinityKeyOf(database, tables.toSorted().join('\n'))
 }

@@ -1,10 +1,15 @@
-/** Takes reads away from a silent replica. They go on like those at a replica that is behind. */
+/**
+ * Abandons reads at a replica that has stopped responding. Such a read gets the same error as at a
+ * replica that is behind, so it is rerouted in the same way.
+ */
 import { isBoundToPlace } from '../../sql/hints.ts'
 import { behindError } from './own-writes.ts'
 import type { Routable } from './routable.ts'
 import type { Visit } from './types.ts'
 
-/** Whether the request is a read of this node's client at a replica, and may run elsewhere. */
+/**
+ * Whether the request is a read from this node's client, at a replica, that may also run elsewhere.
+ */
 export function mayLeaveReplica(
   { access, visited }: Routable,
   { database, peerId, hints }: Visit,
@@ -13,7 +18,7 @@ export function mayLeaveReplica(
   return isFree && database.reads.silence.isReplica(peerId)
 }
 
-/** Runs work that ends when `controller` aborts. @throws MeshError ERR_TOO_STALE at a silence */
+/** Runs `run`, and aborts `controller` with ERR_TOO_STALE if the replica stops responding. */
 export async function abortIfSilent<T>(
   { database, peerId, consistency }: Visit,
   controller: AbortController,
@@ -31,7 +36,11 @@ export async function abortIfSilent<T>(
   }
 }
 
-/** Runs work that cannot be stopped. @throws MeshError ERR_TOO_STALE at a silence */
+/**
+ * Runs work that cannot be cancelled, and stops waiting for it if the replica stops responding. A
+ * result that arrives later is passed to `drop`.
+ * @throws MeshError ERR_TOO_STALE if the replica stops responding
+ */
 export async function dropIfSilent<T>(
   { database, peerId, consistency }: Visit,
   run: () => Promise<T>,

@@ -1,6 +1,7 @@
 /**
- * Holds the statements of a read-only transaction to its consistency. Each one may see newer
- * commits, but cannot leave the copy where the transaction began, so it waits there for its permit.
+ * Enforces the consistency level for each statement of a read-only transaction. A later statement
+ * may have to see newer commits, but cannot leave the copy where the transaction began. So it waits
+ * until that copy has caught up.
  */
 import { KEEPS_SNAPSHOT, permitInTransaction } from '../../databases/copies/exemptions.ts'
 import { assertPermit, type Permit } from '../../databases/copies/gate.ts'
@@ -18,23 +19,29 @@ import {
 } from './consistent-reads.ts'
 import { ANSWER_MS } from './waits.ts'
 
-/** Statements that surely take a snapshot. Any other may change the isolation again. */
+/** Matches statements that certainly take a snapshot, after which the isolation level is fixed. */
 const TAKES_SNAPSHOT = /^\s*(?:SELECT|WITH|TABLE|VALUES)\b/i
 
 export class TransactionReads {
   readonly #read: ReadAtCopy
   #wasWarned: boolean
-  /** `next`: the next query takes the snapshot that all later ones read. `none`: it has. */
+  /**
+   * Which statements take a new snapshot. `each`: every one. `next`: only the next query, whose
+   * snapshot all later ones reuse. `none`: the snapshot is already fixed.
+   */
   #snapshots: 'each' | 'next' | 'none'
 
   constructor(read: ReadAtCopy, begun: Pick<QueryResponse, 'warnings'>) {
     this.#wasWarned = isWarned(begun)
     this.#read = read
-    // A transaction on DuckDB stays on the state that its begin was placed for.
+    // A DuckDB transaction reads one snapshot throughout, which was checked when it began.
     this.#snapshots = read.database.engineKindAt(read.peerId) === 'duckdb' ? 'none' : 'each'
   }
 
-  /** Returns the permit for a statement. @throws MeshError ERR_TOO_STALE, from the promise */
+  /**
+   * Returns the permit to run a statement, after waiting for the copy to catch up if necessary.
+   * @throws MeshError ERR_TOO_STALE, as a rejection of the promise
+   */
   admit({ sql, timeoutMs }: QueryRequest, signal: AbortSignal): Permit | Promise<Permit> {
     const { database, peerId } = this.#read
     const permit =
@@ -43,7 +50,10 @@ export class TransactionReads {
     return permit ?? this.#wait(timeoutMs - ANSWER_MS, signal)
   }
 
-  /** Runs a statement. A snapshot keeps its warning, even when its copy has caught up. */
+  /**
+   * Runs a statement of the transaction. If the transaction's fixed snapshot got a warning about
+   * older data, every later statement repeats it, even after the copy has caught up.
+   */
   async run(
     { sql }: Pick<QueryRequest, 'sql'>,
     permit: Permit,
@@ -57,7 +67,9 @@ export class TransactionReads {
     return this.#wasWarned ? warned(response) : response
   }
 
-  /** Only a statement that has succeeded counts. */
+  /**
+   * Tracks whether the transaction's snapshot is fixed. Call it only for statements that succeeded.
+   */
   #handleRun(sql: string): void {
     if (KEEPS_SNAPSHOT.test(sql)) this.#snapshots = 'next'
     else if (/isolation/i.test(sql) && !TAKES_SNAPSHOT.test(sql)) this.#snapshots = 'each'

@@ -1,4 +1,7 @@
-/** The dependencies of the placement, and the requests that it places. */
+/**
+ * The types of the placement code, which carries out routing decisions: its dependencies and
+ * requests.
+ */
 import type { MeshError } from '../../base/errors.ts'
 import type { StreamRemote } from '../../base/streams/streams.ts'
 import type { Permit } from '../../databases/copies/gate.ts'
@@ -21,40 +24,50 @@ import type { Waits } from './waits.ts'
 import type { Narrowed, WriterChoice, WriterWishes } from './writer-choice.ts'
 
 export interface PlacementDeps extends RouterDeps, ForwardingDeps, Omit<PeerAttemptDeps, 'self'> {
-  /** Without permissions, peers may do everything. */
+  /** The rules for what each peer may do. If absent, peers may do everything. */
   readonly permissions?: Pick<PeerPermissions, 'check' | 'isReadOnly'>
-  /** Why a node in a minority partition must refuse such a query; null when it may run it. */
+  /**
+   * Returns an error if this node is in a minority partition and must refuse such a query; else
+   * null.
+   */
   readonly refusalOf: (access: QueryRequest['access']) => MeshError | null
   readonly sessions: Sessions
   readonly readShares?: Pick<ReadShares, 'count'>
-  /** Without waits, a request that finds no primary, or no copy, fails at once. */
+  /** Lets requests wait for a primary or a restarting copy. If absent, they fail at once. */
   readonly waits?: Waits
-  /** Without shared reads, every read runs on its own. */
+  /** The result cache and the sharing of identical reads. If absent, every read runs separately. */
   readonly sharedReads?: SharedReads
 }
 
 interface Terms extends Omit<RouteQuestion, 'request' | 'lacking' | 'among'> {
   readonly signal: AbortSignal
   readonly deadlineMs: number
-  /** The sender, whose permission to write is checked. Null for a session at this node. */
+  /**
+   * The sender of the request, whose permission to write is checked; null for a local PostgreSQL
+   * session.
+   */
   readonly remote: StreamRemote | null
   readonly watch?: QueryWatch | undefined
-  /** A connection's needs where several servers take writes. */
+  /** Which server the session needs, if the database has several writable servers. */
   readonly writers?: WriterWishes | undefined
   readonly claim?: Claim | undefined
-  /** If set, the reported route names the consistency of these hints instead of `hints`. */
+  /**
+   * If set, the route's explanation shows the consistency level of these hints instead of `hints`.
+   */
   readonly reportedHints?: Partial<RouteHints> | undefined
 }
 
-/** A query or a begin with a known access, and what to do with it at its target. */
+/** A classified query or BEGIN that is ready for routing, with the callbacks that run it. */
 export interface PlacedRequest extends Pick<
   Terms,
   'signal' | 'deadlineMs' | 'hints' | 'tables' | 'remote' | 'watch' | 'isHot'
 > {
   readonly request: QueryRequest
-  /** Replaces the way a peer is asked, for the begin of a transaction. */
+  /** Overrides how the request is sent to a peer. Used for the BEGIN of a transaction. */
   readonly ask?: ForwardInput<QueryRequest, QueryResponse>['ask']
-  /** `position` is the session's position for the caller, if it has changed. */
+  /**
+   * Runs the request on the local copy. `position` is a new log position to report to the client.
+   */
   readonly runHere: (
     request: QueryRequest,
     route: RouteReport,
@@ -63,19 +76,21 @@ export interface PlacedRequest extends Pick<
   ) => Promise<QueryResponse>
 }
 
-/** The session of a client that speaks the database's own protocol, and needs a connection. */
+/** A PostgreSQL session's request for a server connection at a suitable copy. */
 export interface ConnectRequest<Connection> extends Pick<
   Terms,
   'reportedHints' | 'costMs' | 'statements' | 'random' | 'writers' | 'signal' | 'left'
 > {
   readonly database: string
-  /** `write`: the next transaction may write. */
+  /** `write` if the session's next transaction may write, otherwise `read`. */
   readonly access: Access
   readonly hints: Partial<RouteHints>
-  /** Position of the session's own last write, if its consistency does not cover that. */
+  /** Log position of the session's last write, unless its consistency level already includes it. */
   readonly after?: string | undefined
   readonly timeoutMs: number
-  /** Takes back a connection that has come after the session went elsewhere. */
+  /**
+   * Releases a connection that was established after the session had moved on to a different copy.
+   */
   readonly release?: (connection: Connection) => void
   readonly connectHere: (signal: AbortSignal) => Promise<Connection>
   readonly connectAt: (peerId: string, signal: AbortSignal) => Promise<Connection>
@@ -84,22 +99,24 @@ export interface ConnectRequest<Connection> extends Pick<
 export interface Connected<Connection> {
   readonly connection: Connection
   readonly route: RouteReport
-  /** See `Plan.stay`. */
+  /**
+   * Why the session is at the local copy or the primary; null if its reads have moved elsewhere.
+   */
   readonly stay: StayReason | null
-  /** See `Explanation.isShortage`. */
+  /** True if the session left this node because the node is overloaded or its copy is unhealthy. */
   readonly isShortage: boolean
-  /** Whether a better copy was passed over because it was behind. */
+  /** True if a better copy was skipped because it lacked commits that the session must see. */
   readonly isDetour: boolean
-  /** The permit for a read at that copy. Null for a write. */
+  /** Proof that the chosen copy passed the read's consistency check; null for a write. */
   readonly permit: Permit | null
 }
 
 export type Answer = Pick<QueryResponse, 'route' | 'transport'>
 
-/** A request at one of its copies, with the hints that have led there. */
+/** The copy chosen for a request, with the request's consistency level and routing hints. */
 export type Visit = ReadAtCopy & { readonly hints: RouteHints }
 
-/** A request with its work at the local copy, and at another. */
+/** A request's routing input and two callbacks: `here` runs it locally, and `there` at a peer. */
 export interface Errand<R, A> extends Terms {
   readonly here: (request: R, visit: Visit, route: RouteReport) => Promise<A>
   readonly there: (
@@ -112,15 +129,20 @@ export interface Errand<R, A> extends Terms {
 
 export type Round<R, A> = Attempted<R> & Errand<R, A>
 
-/** One try to place a request. */
+/** The state of one attempt to route a request. */
 export interface Attempted<R = Routable> extends Terms {
   readonly request: R
-  /** The session that the client named; null except at the entry node. */
+  /**
+   * The session name that the client gave; null if there is none, or if a peer sent the request.
+   */
   readonly session: string | null
-  /** PeerIds of the copies that do not have what the request must see. */
+  /** PeerIds of the copies that are known to lack commits which the request must see. */
   readonly lacking: ReadonlySet<string>
-  /** False while no client sees a refusal, because the write then waits for a primary. */
+  /**
+   * True if a refusal of this attempt goes to the client. False if it only leads to a wait for a
+   * primary.
+   */
   readonly isLast: boolean
-  /** Present where several servers take writes. */
+  /** The copies that may take the request, if the database has several writable servers. */
   readonly among?: Narrowed & { readonly choice: WriterChoice }
 }

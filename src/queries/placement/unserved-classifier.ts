@@ -1,13 +1,13 @@
 /**
- * Recognizes reads on a node without a copy of the database, because a read may be retried on
- * another peer. It uses the parser of the engine that the copies have, without a catalogue. If it
- * is not sure, the access stays unknown, and the peer decides.
+ * Classifies statements on a node that has no copy of the database. Recognising a read matters,
+ * because only reads may be retried on a different peer. It uses the parser of the copies' engine,
+ * without a catalogue. If it is unsure, the result is `unknown`, and the peer decides.
  *
- * For custom engines it uses DuckDB's parser, which has the wider dialect. A statement that it
- * classifies as a read must not write in a custom engine.
+ * For custom engines it uses DuckDB's parser, which accepts the wider dialect. So a custom engine
+ * must not write in a statement that DuckDB's parser classifies as a read.
  *
- * DuckDB's parser is in an engine process. Asking it for each query would take longer than to
- * forward the query, so answers are cached.
+ * DuckDB's parser runs in a child process. Asking it for each query would take longer than
+ * forwarding the query, so results are cached.
  */
 import { LruMap } from '../../base/core/lru-map.ts'
 import type { Access } from '../../engines/engine.ts'
@@ -20,14 +20,16 @@ interface Classifier {
 type Dialect = 'duckdb' | 'postgres'
 
 export interface UnservedClassifierDeps {
-  /** Kinds of engines that serve the database, by the records of the members. */
+  /** Returns the kinds of engine, such as `postgres`, with which peers serve the database. */
   readonly kindsOf: (database: string) => Iterable<string>
-  /** Called by the first query that needs the parser. Most nodes need none. */
+  /** Creates the parser for each SQL dialect. It is called lazily, because most nodes need none. */
   readonly create: Readonly<Record<Dialect, () => Promise<Classifier>>>
 }
 
 const STATEMENTS_MAX = 1_024
-/** Maximum length of a remembered statement. Longer ones are classified each time. */
+/**
+ * Maximum length of a statement whose classification is cached. Longer ones are parsed each time.
+ */
 const CACHED_CHARACTERS_MAX = 8_192
 
 export class UnservedClassifier {
@@ -42,7 +44,10 @@ export class UnservedClassifier {
     this.#deps = deps
   }
 
-  /** If the copies have several kinds of engines, all parsers must agree on a read. */
+  /**
+   * Returns `read` only if the parsers of all engines that serve the database classify it as a
+   * read.
+   */
   readonly classify = async (database: string, sql: string): Promise<'read' | 'unknown'> => {
     const dialects = new Set(
       Array.from(this.#deps.kindsOf(database), (kind): Dialect =>
@@ -55,8 +60,8 @@ export class UnservedClassifier {
         if ((await this.#accessIn(dialect, sql)) !== 'read') return 'unknown'
       return 'read'
     } catch {
-      // The statement does not parse, or the parser is missing. The engine may be newer, so let it
-      // judge the statement.
+      // The statement does not parse, or the parser is unavailable. The peer's engine may be newer,
+      // so let the peer classify the statement.
       return 'unknown'
     }
   }

@@ -1,12 +1,13 @@
 /**
- * Repeats the placement of a request while the owner of its database expects a copy that can take
- * it. A request waits only at the node where it entered the mesh, and only if it may run again.
+ * Makes a request wait and retry while a copy that can take it is expected to appear. A request
+ * waits only at the node that the client asked, and only if it is safe to run again.
  *
  * - A write waits while the database has no primary, as during a failover. So does a read that must
  *   see an earlier write of its session.
- * - Any request waits while every copy that could answer restarts, and for a moment after the
- *   connection to the last copy broke.
- * - A node that stops cuts these waits short, so that its clients can go to another node.
+ * - Any request waits while all suitable copies are restarting, and briefly after the connection to
+ *   the last copy broke.
+ * - A node that is shutting down shortens these waits, so that its clients can go to a different
+ *   node.
  */
 import { type Clock, pause } from '../../base/time/clock.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -18,15 +19,15 @@ import type { RetryBudget } from '../routing/core/retry-budget.ts'
 import { ExhaustedError } from './exhausted-error.ts'
 import { isFoundToWrite } from './found-writes.ts'
 
-/** Longest wait for a primary. */
+/** Maximum time that a request waits for the database to get a primary. */
 export const PRIMARY_WAIT_MS = 60_000
-/** Time reserved before the client's deadline, so that the error still reaches it. */
+/** Waits end this long before the client's deadline, so that the error still reaches the client. */
 export const ANSWER_MS = 100
-/** Bounds the requests that wait for a returning copy. Clients rarely have as many. */
+/** Maximum number of requests that may wait for a restarting copy at the same time. */
 const WAITING_MAX = 10_000
 const RETURN_POLL_MS = 50
 
-/** Refusals of a write that has not started, and that the next primary may take. */
+/** Error codes after which a write that has not started waits for a new primary. */
 const endsWithPrimary: ReadonlySet<string> = new Set([
   'ERR_NO_PRIMARY',
   'ERR_NOT_PRIMARY',
@@ -34,7 +35,7 @@ const endsWithPrimary: ReadonlySet<string> = new Set([
   'ERR_NO_HEALTHY_PEER',
 ])
 
-/** Refusals that end when a copy returns. */
+/** Error codes after which a request may wait for a copy to restart or reconnect. */
 const endsWithReturn: ReadonlySet<string> = new Set([
   'ERR_DATABASE_UNKNOWN',
   'ERR_NO_HEALTHY_PEER',
@@ -59,14 +60,19 @@ interface Waiting {
   readonly deadlineMs: number
 }
 
-/** `isLast` is false if a refusal leads to a wait for the primary, so that no client sees it. */
+/**
+ * One attempt to route a request. `isLast` is false if a refusal would only lead to a wait for a
+ * primary, and so would not reach the client.
+ */
 type Attempt<T> = (hints: RouteHints, isLast: boolean) => Promise<T>
 
 export class Waits {
-  /** `waits` counts the pauses for a returning copy or a broken connection. */
+  /**
+   * `waits` counts how often a request paused for a restarting copy or after a broken connection.
+   */
   readonly counters = { waits: 0 }
   readonly #deps: WaitsDeps
-  /** Each one ends a wait for a primary. */
+  /** One controller for each request that waits for a primary. Aborting it wakes that request. */
   readonly #wakers = new Set<AbortController>()
   #waiting = 0
   #stoppingWaitMs = Infinity
@@ -75,13 +81,16 @@ export class Waits {
     this.#deps = deps
   }
 
-  /** Refuses, from now on, each request that has waited for `waitMs` and still finds no copy. */
+  /** Called when the node shuts down. From then on, a request waits at most `waitMs` for a copy. */
   handleStopping(waitMs: number): void {
     this.#stoppingWaitMs = waitMs
     for (const waker of this.#wakers) waker.abort()
   }
 
-  /** @throws MeshError of the last attempt; ERR_DRAINING; ERR_NO_PRIMARY if too many writes wait */
+  /**
+   * Calls `attempt`, and repeats it while a primary or a restarting copy is expected.
+   * @throws MeshError of the last attempt; ERR_DRAINING; ERR_NO_PRIMARY if too many writes wait
+   */
   async run<T>(waiting: Waiting, attempt: Attempt<T>): Promise<T> {
     const { databases, retryBudget, clock } = this.#deps
     const { request, signal } = waiting
@@ -115,7 +124,8 @@ export class Waits {
   }
 
   #needsPrimary({ request: { access, visited, database }, hints, lacking }: Waiting): boolean {
-    // A read that looks for its session's write asks the copies in turn, and waits by itself.
+    // An unclassified statement that a lagging copy has refused does not wait for the primary here,
+    // because own-writes.ts already retries it.
     const mayWrite = access === 'write' || (access === 'unknown' && lacking.size === 0)
     return (
       (mayWrite || hints.pinnedTo !== null) &&
@@ -133,7 +143,7 @@ export class Waits {
     const database = databases.get(request.database)
     const startedMs = clock.nowMs()
     const untilMs = Math.min(deadlineMs - ANSWER_MS, startedMs + PRIMARY_WAIT_MS)
-    // A session that wrote on the last primary reads from the one that has taken over.
+    // If the session wrote on the old primary, send its read to whichever node is the primary now.
     const followsWrite = request.access !== 'write' && hints.pinnedTo !== null
     for (;;) {
       const isLast = clock.nowMs() >= untilMs
@@ -146,7 +156,7 @@ export class Waits {
         if (isLast) throw afterWait(error, clock.nowMs() - startedMs)
         const stopsAtMs = startedMs + this.#stoppingWaitMs
         if (clock.nowMs() >= stopsAtMs) throw stoppingError(request, error)
-        // A database that was dropped gets no primary again.
+        // If the database was dropped meanwhile, no primary will come, so make one last attempt.
         if (databases.get(request.database).primary === null) return await attempt(hints, true)
         await this.#untilWriter(request.database, Math.min(untilMs, stopsAtMs), signal)
       }

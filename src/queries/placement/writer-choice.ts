@@ -1,8 +1,9 @@
 /**
- * Places the requests of a database whose servers all take writes. Writes are routed like reads,
- * among those servers. Positions of two servers cannot be compared, so a session sees its own
- * writes by staying with one server, its **home**, until that is lost. Citus needs no home, because
- * each member sees every commit; but only its coordinator can answer some statements.
+ * Chooses the server for a request when a database has several writable servers. Writes are then
+ * routed like reads, among those servers. Log positions of different servers cannot be compared, so
+ * a session sees its own writes by staying on one server, its **home**, until that server fails.
+ * Citus needs no home, because every member sees every commit, but some statements can only run on
+ * its coordinator.
  */
 import { ALL_WRITERS, isCitus } from '../../base/core/clusters.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -13,16 +14,23 @@ import type { LocalView, PeerView } from '../routing/core/types.ts'
 import { ExhaustedError } from './exhausted-error.ts'
 import { isStatement, type Routable } from './routable.ts'
 
-/** The node whose server a session uses; null before the first request. */
+/**
+ * The node whose database server a session sticks to; `peerId` is null before its first request.
+ */
 export interface Home {
   peerId: string | null
 }
 
 export interface WriterWishes {
   readonly home: Home | null
-  /** The client relies on a session, so that only `local-only` takes a request away from it. */
+  /**
+   * True if the client uses a session. Its requests then stay on one server, except with
+   * `local-only`.
+   */
   readonly isSession: boolean
-  /** `preferred`: the Citus coordinator takes the request unless it is down. */
+  /**
+   * Whether the request needs the Citus coordinator. `preferred` means: use it unless it is down.
+   */
   readonly coordinator: 'required' | 'preferred' | null
 }
 
@@ -41,17 +49,17 @@ export type WriterRequest = Pick<
   'database' | 'sql' | 'access' | 'visited' | 'transaction'
 >
 
-/** The input of the router for one try. */
+/** The router's input for one attempt, restricted to the servers that may take the request. */
 export interface Narrowed {
   readonly access: QueryRequest['access']
   readonly hints: RouteHints
   readonly local: LocalView
   readonly peers: readonly PeerView[]
-  /** The reason to report in place of the router's; null to keep the router's. */
+  /** An explanation that replaces the router's own; null to keep the router's. */
   readonly reason: string | null
 }
 
-/** Errors of a copy that is down, or no longer takes writes. */
+/** Error codes that mean that a server is down, or no longer accepts writes. */
 const LOSSES: ReadonlySet<string> = new Set([
   'ERR_DRAINING',
   'ERR_NO_HEALTHY_PEER',
@@ -61,7 +69,7 @@ const LOSSES: ReadonlySet<string> = new Set([
   'ERR_QUERY_BROKEN',
 ])
 
-/** Chooses among the servers for one request, over all its tries. */
+/** Chooses among several writable servers for one request, and tracks that request's retries. */
 export class WriterChoice {
   readonly #owner: Owner
   readonly #request: WriterRequest
@@ -70,7 +78,7 @@ export class WriterChoice {
   readonly #followsHome: boolean
   readonly #mayUseStandby: boolean
   #coordinator: WriterWishes['coordinator']
-  /** The node of the current try, and whether another could take the request. */
+  /** PeerId of the node that the current attempt was sent to. */
   #tried: string | null = null
   #hasOthers = false
   #lost: string | null = null
@@ -90,7 +98,10 @@ export class WriterChoice {
     this.#home = binds ? home : null
   }
 
-  /** @throws MeshError ERR_NO_PRIMARY if the request needs a coordinator that is down */
+  /**
+   * Returns the router's input, restricted to the servers that may take the request.
+   * @throws MeshError ERR_NO_PRIMARY if the request needs a Citus coordinator that is down
+   */
   narrow(view: LocalView, views: readonly PeerView[]): Narrowed {
     const owner = this.#owner
     const { access, visited } = this.#request
@@ -106,7 +117,7 @@ export class WriterChoice {
     const writers = up.filter(({ role }) => role === 'primary').map(({ peerId }) => peerId)
     this.#hasOthers = writers.length > 1 && visited.length === 0
     const pin = visited.length > 0 ? null : this.#pinAmong(writers)
-    // A write that has only one target goes there whatever its zone and labels.
+    // If a write has only one possible target, ignore its zone and label hints.
     const isBound = access === 'write' && (pin !== null || visited.length > 0)
     const hints = {
       ...this.#hints,
@@ -115,7 +126,8 @@ export class WriterChoice {
       stickTo: null,
       warmAt: null,
     }
-    // The router refuses a write with the reason why no primary takes it.
+    // If no writable server is up, pass the request on as a write, so that the router refuses it
+    // with the right error.
     if (up.length === 0 && access === 'write')
       return { access, hints, local: view, peers: views.filter(mayAnswer), reason: null }
     const isPassedOver = !isHere && view.role !== null
@@ -128,13 +140,19 @@ export class WriterChoice {
     }
   }
 
-  /** Call it with the node that is asked, and again if another one has answered. */
+  /**
+   * Records the node that the request is sent to, and makes it the session's server. Call it again
+   * if a different node ends up answering.
+   */
   handlePlaced(peerId: string): void {
     this.#tried = peerId
     if (this.#home !== null) this.#home.peerId = peerId
   }
 
-  /** Returns whether the request may be placed once more. A write that may have run never is. */
+  /**
+   * Returns whether a failed request may be routed again. A write that may have run is never
+   * retried.
+   */
   handleFailure(error: unknown): boolean {
     const { access, visited } = this.#request
     if (!(error instanceof MeshError) || visited.length > 0) return false
@@ -182,7 +200,10 @@ function isUp({ ready, state, status }: PeerView): boolean {
   return ready && (state === 'alive' || state === 'suspect') && status !== 'unhealthy'
 }
 
-/** @throws MeshError ERR_OPTION_INVALID, because no server knows the commits of all others */
+/**
+ * Refuses `consistency=strong` with `writers=all`, where no server is sure to have every commit.
+ * @throws MeshError ERR_OPTION_INVALID
+ */
 export function refuseStrongReads(owner: Owner, hints: Partial<RouteHints>): void {
   if (owner.cluster !== ALL_WRITERS || hints.consistency !== 'strong') return
   throw new MeshError(
@@ -195,7 +216,7 @@ export function refuseStrongReads(owner: Owner, hints: Partial<RouteHints>): voi
   )
 }
 
-/** The refusal of a Citus worker. */
+/** Returns the error with which a Citus worker refuses a statement that needs the coordinator. */
 export function workerError(database: string): MeshError {
   return new MeshError(
     'ERR_NOT_PRIMARY',

@@ -1,4 +1,7 @@
-/** Finds what a request needs where several servers take writes: its home, or the coordinator. */
+/**
+ * For a database with several writable servers, finds out which server a request needs: the one
+ * that its session sticks to (its "home"), or the Citus coordinator.
+ */
 import { isCitus } from '../../base/core/clusters.ts'
 import { RecentMap } from '../../base/core/recent-map.ts'
 import type { StreamRemote } from '../../base/streams/streams.ts'
@@ -14,12 +17,12 @@ import {
 
 const SESSIONS_MAX = 10_000
 
-/** Remembers the homes of named sessions, and of the connections of clients. */
+/** Remembers which writable server each named session and each client connection sticks to. */
 export class Homes {
   readonly #named = new RecentMap<string, Home>(SESSIONS_MAX)
   readonly #ofClients = new WeakMap<StreamRemote, Map<string, Home>>()
 
-  /** Finds what a query, or the begin of a transaction, needs. @throws MeshError */
+  /** Returns a request's constraints on the choice of a writable server. @throws MeshError */
   async wishesOf(
     owner: Owner,
     request: WriterRequest,
@@ -35,7 +38,10 @@ export class Homes {
     }
   }
 
-  /** Returns null for a request that belongs to no session. */
+  /**
+   * Returns the record of the server that a session or client connection sticks to. Returns null if
+   * the request has neither a session nor a connection of its own.
+   */
   #homeOf(database: string, session: string | null, remote: StreamRemote | null): Home | null {
     if (session !== null) return homeIn(this.#named, `${database}/${session}`)
     if (remote === null || (remote.kind === 'local-client' && remote.isShared === true)) return null
@@ -51,14 +57,17 @@ function homeIn(homes: RecentMap<string, Home> | Map<string, Home>, key: string)
   return home
 }
 
-/** @throws MeshError ERR_NOT_PRIMARY if a peer has sent a worker the coordinator's statement */
+/**
+ * Returns whether a request requires or prefers the Citus coordinator, or null.
+ * @throws MeshError ERR_NOT_PRIMARY if a peer sent this worker a statement for the coordinator
+ */
 async function coordinatorFor(
   owner: Owner,
   { sql, visited, transaction }: WriterRequest,
 ): Promise<WriterWishes['coordinator']> {
   const isForwarded = visited.length > 0
   if (!isCitus(owner.cluster) || (isForwarded && !owner.isWorker)) return null
-  // The statements of a transaction are unknown at its begin.
+  // Prefer the coordinator for a transaction or a connection, whose statements are not yet known.
   if (transaction !== undefined || sql === undefined) return 'preferred'
   if (!(await owner.needsCoordinator(sql))) return null
   if (isForwarded) throw workerError(owner.name)
