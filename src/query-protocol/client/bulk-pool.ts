@@ -1,6 +1,7 @@
 /**
- * The bulk streams to one target. They open on demand, and carry one large result at a time. A
- * libp2p stream that carries much is replaced by a direct one, which opens in the background.
+ * The pool of bulk streams to one node. A bulk stream carries one large result at a time, and is
+ * opened on demand. If a result on a libp2p stream is very large, a direct TLS stream is opened in
+ * the background and replaces that stream.
  */
 import { anySignal } from '../../base/any-signal.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -15,7 +16,10 @@ export class BulkPool {
   readonly #deps: BulkDeps
   readonly #idle: BulkReceiver[] = []
   readonly #open = new Set<BulkReceiver>()
-  /** Streams that finish their part of a result. Their successors count against the limit. */
+  /**
+   * Replaced streams that are still delivering their part of a result. Only their replacements
+   * count against the stream limit.
+   */
   readonly #replaced = new Set<BulkReceiver>()
   readonly #waiting: Array<{ readonly id: number; readonly query: ClientQuery }> = []
   readonly #opening = new AbortController()
@@ -26,7 +30,10 @@ export class BulkPool {
     this.#deps = deps
   }
 
-  /** Gives the query a bulk stream, now or when one is free. Fails the query if too many wait. */
+  /**
+   * Assigns a bulk stream to the query, now or when one is free. Fails the query if too many are
+   * waiting.
+   */
   attach(id: number, query: ClientQuery): void {
     const receiver = this.#idle.pop()
     if (receiver !== undefined) {
@@ -75,7 +82,7 @@ export class BulkPool {
     } finally {
       timer.cancel()
     }
-    // The pool may have closed since the stream arrived.
+    // The pool may have been closed while the stream was opening.
     if (this.#closed) {
       stream.abort(new Error('the session of the bulk stream ended'))
       return
@@ -121,12 +128,13 @@ export class BulkPool {
       receiver.attach(next.id, next.query)
       return
     }
-    // The last one is used first.
+    // Idle streams are taken from the end of the list, so this prefers direct TLS streams to
+    // libp2p.
     if (receiver.isAlone) this.#idle.push(receiver)
     else this.#idle.unshift(receiver)
   }
 
-  /** Opens a new stream for the waiting queries when the last one has closed. */
+  /** Opens a new bulk stream if queries are waiting and no stream is left. */
   #reopenForWaiting(): void {
     if (this.#closed || this.#waiting.length === 0 || this.#open.size + this.#openingCount > 0)
       return
@@ -137,7 +145,7 @@ export class BulkPool {
   #failFirst(error: unknown): void {
     if (this.#closed) return
     this.#deps.log?.debug({ error: String(error) }, 'opening a bulk stream failed')
-    // Other streams are in use: the query can wait for one of them.
+    // If other bulk streams are open, the queries can keep waiting for one of those.
     if (this.#open.size > 0) return
     for (const { query } of this.#waiting.splice(0)) {
       query.breakOff('no bulk stream could be opened', error)

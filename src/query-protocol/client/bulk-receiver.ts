@@ -1,4 +1,7 @@
-/** A bulk stream at the client: receives the batches of one query at a time, and grants credit. */
+/**
+ * The client side of a bulk stream. It receives the result batches of one query at a time, and
+ * grants the server flow-control credit as they are consumed.
+ */
 import { buffersMade } from '../../base/process/buffer-collection.ts'
 import { MeshError, toError } from '../../base/errors.ts'
 import type { Timer } from '../../base/time/clock.ts'
@@ -15,15 +18,18 @@ import { closeWithFarSide } from '../../base/streams/stream-lifetime.ts'
 import { TurnBound } from '../../base/streams/turn-bound.ts'
 import { background, guarded } from '../../base/background.ts'
 
-/** Time for a cancelled query to send its last frame. After that the stream is aborted. */
+/** Timeout for the server's last frame of a cancelled query. After it, the stream is aborted. */
 const drainTimeoutMs = 5000
-/** Assumed until the first round trip to the target has been measured. */
+/** The round-trip time to assume until the real one has been measured. */
 const unknownRoundTripMs = 100
 
 export interface BulkReceiverDeps extends BulkDeps {
-  /** The stream can take another query. */
+  /** Called when the bulk stream is free for the next query. */
   readonly onFree: () => void
-  /** A result on a shared connection is large. Resolves after an attempt to replace the stream. */
+  /**
+   * Called when a result on a libp2p stream turns out to be very large. Resolves after trying to
+   * replace the stream with a direct TLS one.
+   */
   readonly onLarge: () => Promise<void>
   readonly onClosed: () => void
 }
@@ -32,19 +38,22 @@ export class BulkReceiver implements QueryBulkStream {
   readonly #stream: ByteStream
   readonly #deps: BulkReceiverDeps
   readonly #writer: FrameWriter
-  /** Null on a shared connection, whose data is decrypted and split before one stream can pause. */
+  /**
+   * Limits the bytes read in one turn of the event loop. Null on a shared libp2p connection, where
+   * pausing one stream does not stop the decryption of its data.
+   */
   readonly #turn: TurnBound | null
   #id = 0
   #query: ClientQuery | null = null
-  /** Credit that was granted for bytes which the consumer has not read yet. */
+  /** Bytes of granted flow-control credit whose data the consumer has not read yet. */
   #unreadBytes = 0
   #paced: PacedWindow | null = null
-  /** Bytes of the current result that may still arrive before it counts as large. */
+  /** Bytes of the current result that may still arrive before a direct TLS stream is requested. */
   #smallBytes = 0
   #isReplacing = false
-  /** The direct stream on which the current result continues. */
+  /** The direct TLS stream that takes over the current result from this stream. */
   #successor: BulkReceiver | null = null
-  /** Bytes that the server may still send: the window and the credit, minus what has arrived. */
+  /** Bytes that the server may still send: all credit granted so far, minus the bytes received. */
   #grantedBytes = 0
   #drainTimer: Timer | null = null
   #closed = false
@@ -65,7 +74,7 @@ export class BulkReceiver implements QueryBulkStream {
     stream.onBytes((chunk) => {
       this.#turn?.handleBytes(chunk.length)
       this.#paced?.handleBytes(deps.clock.nowMs(), chunk.length)
-      // Count the chunk and its copy in the frame.
+      // Report twice the chunk's size as allocated memory, because the frame reader copies it.
       buffersMade(2 * chunk.length)
       try {
         if (!this.#closed) reader.push(chunk)
@@ -87,12 +96,13 @@ export class BulkReceiver implements QueryBulkStream {
   }
 
   /**
-   * Lets a new stream take the place of this one. A running result ends here and continues there,
-   * and the new stream is not read until then, so that the batches stay in order.
+   * Replaces this stream with `next`. A result in progress continues on `next`, which stays paused
+   * until this stream has delivered its last frame, so that the batches stay in order.
    */
   handOver(next: BulkReceiver): void {
     if (this.#query === null) {
-      // A server ends a stream that has no first frame. It refuses this one, and keeps the stream.
+      // The server closes a stream that sends no first frame. So send a dummy Attach with id 0,
+      // which the server refuses while keeping the stream open.
       next.#sendAttach(0, null)
       next.#deps.onFree()
       this.#retire()
@@ -108,13 +118,16 @@ export class BulkReceiver implements QueryBulkStream {
     this.#stream.close().catch((error: unknown) => this.#stream.abort(toError(error)))
   }
 
-  /** Continues with a query after its last frame on the former stream. */
+  /**
+   * Continues receiving a query's result on this stream, after the replaced stream has finished.
+   */
   #takeOver(query: ClientQuery): void {
     query.bulk = this
     queueMicrotask(
       guarded(() => {
         if (query.ended) {
-          // A Cancel on the former stream may have come too late.
+          // Cancel again on this stream, in case the Cancel on the replaced stream arrived too
+          // late.
           this.cancel(query)
           this.ended(query)
         }
@@ -152,7 +165,11 @@ export class BulkReceiver implements QueryBulkStream {
     if (this.#query === query) this.#writer.push(encodeFrame({ cancel: { id: this.#id } }))
   }
 
-  /** Grants a quarter of the window at a time: few frames, and the sender never runs dry. */
+  /**
+   * Records that the consumer has read `bytes`, and grants the server new credit. Credit is sent in
+   * steps of at least a quarter of the window, which needs few frames and still keeps the server
+   * busy.
+   */
   consumed(query: ClientQuery, bytes: number): void {
     if (this.#query !== query) return
     this.#unreadBytes -= bytes
@@ -163,7 +180,10 @@ export class BulkReceiver implements QueryBulkStream {
     this.#unreadBytes += creditBytes
   }
 
-  /** Drops what the server still sends for a query that ended at the client first. */
+  /**
+   * Called when a query ends at the client. Aborts the stream if the server's last frame for that
+   * query does not follow in time.
+   */
   ended(query: ClientQuery): void {
     if (this.#closed || this.#query !== query) return
     this.#drainTimer ??= this.#deps.clock.setTimer(drainTimeoutMs, () => {
@@ -181,8 +201,8 @@ export class BulkReceiver implements QueryBulkStream {
     if (frame.batch !== undefined) {
       if (frame.batch.id !== this.#id || query === null) return false
       this.#grantedBytes -= creditOfBatch(frame.batch.data.length)
-      // A sender may finish the frame that uses up its credit. Without this check a sender that
-      // ignores its credit would fill the memory.
+      // A server may exceed its credit by one frame. More is a protocol violation, which could
+      // otherwise fill this process's memory.
       if (this.#grantedBytes < -FRAME_BYTES_MAX) return false
       this.#smallBytes -= frame.batch.data.length
       if (this.#smallBytes <= 0 && !this.#isReplacing) background(this.#reportLarge())
@@ -201,7 +221,8 @@ export class BulkReceiver implements QueryBulkStream {
       query.fail(decodeFailure(frame.failure))
       return true
     }
-    // The query goes on, or has ended, on another stream.
+    // A Cancel from the server frees this stream: the query continues, or has ended, on a different
+    // one.
     if (frame.cancel !== undefined && frame.cancel.id === this.#id && query !== null)
       this.#free(query)
     return true
@@ -214,7 +235,7 @@ export class BulkReceiver implements QueryBulkStream {
     this.#isReplacing = false
   }
 
-  /** Frees the stream for the next query, after the last frame of this one. */
+  /** Frees the bulk stream for the next query, after the current query's last frame. */
   #free(query: ClientQuery): void {
     this.#drainTimer?.cancel()
     this.#drainTimer = null
@@ -225,7 +246,8 @@ export class BulkReceiver implements QueryBulkStream {
       this.#successor.#takeOver(query)
       return this.#retire()
     }
-    // Let the caller pass on the last frame before the next query starts.
+    // Defer `onFree`, so that the current query's last frame is handled before the next query
+    // starts.
     queueMicrotask(
       guarded(() => {
         if (!this.#closed) this.#deps.onFree()

@@ -1,4 +1,7 @@
-/** The multiplexed stream to one target, with its queries by id and its pool of bulk streams. */
+/**
+ * The client side of one multiplexed query stream to a node. It tracks the stream's queries by id,
+ * and owns the pool of bulk streams for their large results.
+ */
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
 import { MeshError, notStarted, toMeshError } from '../../base/errors.ts'
 import type { Timer } from '../../base/time/clock.ts'
@@ -28,7 +31,7 @@ import type { QueryTrailer } from '../wire/types.ts'
 
 export interface ClientConnectionDeps extends ClientDeps {
   readonly target: string
-  /** Opens the multiplexed stream. Bulk streams begin with `open`. */
+  /** Opens the multiplexed query stream. Bulk streams are opened with `open` instead. */
   readonly openSession: ClientDeps['open']
   readonly onHeavy: () => void
   readonly onLoad: (load: LoadDigest, inFlight: number) => void
@@ -37,7 +40,10 @@ export interface ClientConnectionDeps extends ClientDeps {
 
 const idMax = 0xffff_ffff
 const endedTransactionsMax = 1_024
-/** Errors that pass unchanged to the queries, because they say more than "unreachable". */
+/**
+ * Error codes that are passed to the queries unchanged when the connection closes, because they are
+ * more informative than "unreachable".
+ */
 const passedOnAsIs: ReadonlySet<string> = new Set([
   'ERR_NODE_STOPPED',
   'ERR_PROTOCOL',
@@ -45,11 +51,17 @@ const passedOnAsIs: ReadonlySet<string> = new Set([
   'ERR_NO_NODE',
 ])
 
-/** A replaced stream keeps a connection of a removed key open, so it closes soon after its work. */
+/**
+ * Idle timeout for a stream on a connection that was replaced after a key change. It is short,
+ * because the stream keeps the connection with the removed key open.
+ */
 const REPLACED_IDLE_MS = 2_000
 
 export class ClientConnection implements QueryConnection {
-  /** Rejects if the target does not answer, or breaks the protocol. */
+  /**
+   * Resolves when the stream is ready. Rejects if the server does not answer or breaks the
+   * protocol.
+   */
   readonly opened: Promise<void>
   readonly #deps: ClientConnectionDeps
   readonly #queries = new QueryTable<ClientQuery>()
@@ -58,9 +70,15 @@ export class ClientConnection implements QueryConnection {
   /** The `begin` requests of open transactions. Each stays in flight until its transaction ends. */
   readonly #begun = new Set<ClientQuery>()
   readonly #transactions = new Set<string>()
-  /** The server tells why a transaction was lost only on the stream that began it. */
+  /**
+   * Ids of the transactions that recently ended on this stream. Their later steps must still use
+   * this stream, because only there can the server say why a transaction was lost.
+   */
   readonly #endedTransactions = new RecentMap<string, true>(endedTransactionsMax)
-  /** Null unless the stream runs on libp2p. */
+  /**
+   * Detects traffic heavy enough for a direct TLS connection; null unless the stream runs on
+   * libp2p.
+   */
   #traffic: HeavyTraffic | null = null
   readonly #opening = new AbortController()
   readonly #alarm: Alarm
@@ -70,7 +88,7 @@ export class ClientConnection implements QueryConnection {
   #inFlightMax: number
   #requestBytesMax = FRAME_BYTES_MAX
   #lastId = 0
-  /** Requests sent so far, and at the last check for idleness. */
+  /** Number of requests sent so far. `#requestsSeen` is its value at the last idle check. */
   #requests = 0
   #requestsSeen = 0
   #idleTimer: Timer | null = null
@@ -91,7 +109,7 @@ export class ClientConnection implements QueryConnection {
     return this.#closed
   }
 
-  /** The size of the requests that have no response yet, and so may still be on their way. */
+  /** Total size of the requests that have no response yet, and so may still be in transit. */
   get unansweredBytes(): number {
     let bytes = 0
     for (const query of this.#queries.values()) if (!query.hasResponse) bytes += query.frameBytes
@@ -102,12 +120,16 @@ export class ClientConnection implements QueryConnection {
     return this.#idleTimer !== null && !this.#closed
   }
 
-  /** See `ByteStream.replaced`. */
+  /**
+   * True if the underlying connection was replaced, so that new queries should use a new stream.
+   */
   get isReplaced(): boolean {
     return this.#stream?.replaced?.aborted === true
   }
 
-  /** Whether the transaction began on this stream. The server takes its steps on no other. */
+  /**
+   * Whether the transaction began on this stream. The server accepts its steps only on that stream.
+   */
   hasBegun(id: string): boolean {
     return this.#transactions.has(id) || this.#endedTransactions.get(id) === true
   }
@@ -121,7 +143,7 @@ export class ClientConnection implements QueryConnection {
     return this.#queries.size + this.#waiting.size
   }
 
-  /** Queries in flight, without those that only wait for the end of a transaction. */
+  /** Number of queries in flight, not counting the BEGIN requests of open transactions. */
   get working(): number {
     return this.inFlight - this.#begun.size
   }
@@ -172,7 +194,7 @@ export class ClientConnection implements QueryConnection {
     const { transaction } = query.request
     if (transaction?.step === 'begin') this.#transactions.add(transaction.id)
     if (this.isReady) {
-      // No time has passed since the query was created, so there is no need to ask the clock.
+      // Use the full timeout without reading the clock, because the query was created just now.
       this.#send(query, query.request.timeoutMs)
       return
     }
@@ -181,8 +203,9 @@ export class ClientConnection implements QueryConnection {
   }
 
   /**
-   * Sends reads to a peer right behind Hello, which saves a round trip. A write waits for the
-   * answer, so that it has provably not started if the peer is stopping.
+   * Sends waiting reads right after our Hello, without waiting for the peer's, which saves a round
+   * trip. Writes wait for the peer's Hello, so that they have certainly not started if the peer
+   * turns out to be shutting down.
    */
   #sendEarlyReads(): void {
     if (this.transport !== 'libp2p') return
@@ -234,7 +257,10 @@ export class ClientConnection implements QueryConnection {
     else stream.abort(error)
   }
 
-  /** A method, because the type checker assumes that a field keeps its value across an await. */
+  /**
+   * Returns `#closed`. It is a method because TypeScript assumes that a field keeps its value
+   * across an await.
+   */
   #isShut(): boolean {
     return this.#closed
   }
@@ -247,7 +273,8 @@ export class ClientConnection implements QueryConnection {
     this.#writer = writer
     return new Promise<Hello>((resolve, reject) => {
       this.#onHello = (hello) => {
-        // The response to an early read may follow in the same chunk, and need a bulk stream.
+        // Create the pool at once: a response that needs a bulk stream may follow Hello in the same
+        // chunk.
         this.#bulk ??= new BulkPool({
           ...this.#deps,
           token: hello.token,
@@ -301,7 +328,8 @@ export class ClientConnection implements QueryConnection {
     if (hello.inFlightMax > 0) this.#inFlightMax = Math.min(this.#inFlightMax, hello.inFlightMax)
     this.reportsOutcomes = hello.reportsOutcomes === true
     this.#requestBytesMax = hello.requestBytesMax ?? FRAME_BYTES_MAX
-    // One periodic check is cheaper than a timer that every query resets.
+    // Detect idleness with a periodic check, which is cheaper than resetting a timer for every
+    // query.
     const checkIdle = (): void => {
       const isIdle = this.inFlight === 0 && this.#requests === this.#requestsSeen
       this.#requestsSeen = this.#requests
@@ -344,19 +372,22 @@ export class ClientConnection implements QueryConnection {
         this.#requestBytesMax,
       )
     } catch (error) {
-      // An early read that is too large waits for Hello, which may allow more.
+      // If a read is too large to send before the server's Hello, keep it waiting: Hello may raise
+      // the size limit.
       if (this.isReady) query.stop(toMeshError(error))
       return
     }
     if (this.#waiting.size > 0) this.#waiting.delete(query)
     query.id = id
-    // Register the query first: `push` may send, and find the stream closed.
+    // Register the query before `push`, so that the query is failed if `push` finds the stream
+    // closed.
     this.#queries.set(id, query)
     this.#requests++
     this.#stream?.meter?.weigh(query.request.database, 0, frame.length)
     query.frameBytes = frame.length
     query.frameNumber = writer.push(frame)
-    // Send at once: no other request is under way that this one could share a send with.
+    // If this is the only query in flight, send it at once instead of waiting to batch it with
+    // others.
     if (this.#queries.size === 1) writer.flush()
     this.#count(frame.length)
   }
@@ -394,8 +425,9 @@ export class ClientConnection implements QueryConnection {
   #handleFailure(failure: Failure): void {
     if (failure.id !== 0)
       return this.#queries.get(failure.id)?.handleFailure(decodeFailure(failure))
-    // The server is closing the stream. It has not started any query that has no response yet. The
-    // next query opens another stream. Queries still wait if this came together with the Hello.
+    // A failure with id 0 means that the server is closing the stream, and has not started any
+    // query that is still unanswered. Fail those, including any not yet sent. The next query opens
+    // a new stream.
     this.#deps.onClosed()
     for (const query of [...this.#waiting, ...this.#queries.values()])
       if (!query.hasResponse) query.fail(decodeFailure(failure))
@@ -403,7 +435,7 @@ export class ClientConnection implements QueryConnection {
 
   #handleResponse(response: Response): boolean {
     const query = this.#queries.get(response.id)
-    // The query was cancelled or timed out while the response was in flight.
+    // Ignore a response to an unknown query: it was cancelled or timed out in the meantime.
     if (query === undefined) return true
     if (!query.handleResponse(response)) return false
     if (response.end !== undefined) this.#reportLoad(query.trailer, response.end.inFlight)
@@ -420,8 +452,8 @@ export class ClientConnection implements QueryConnection {
   }
 
   /**
-   * Closes the connection and fails its queries: with `error` itself if `asIs`, otherwise with an
-   * error that says whether they may have run.
+   * Closes the connection and fails its queries. With `asIs`, they get `error` itself. Otherwise
+   * they get an error that says whether they may have run.
    */
   #shut(error: Error, asIs: boolean): void {
     if (this.#closed) return

@@ -1,10 +1,12 @@
 /**
- * The client of `/reedbase/query/1.0`. The first query opens a multiplexed stream to its target,
- * which stays open; a few bulk streams beside it carry large results. The client neither retries
- * nor fails over: only the router knows which queries may run twice.
+ * The client of the protocol `/reedbase/query/1.0`. The first query to a node opens a multiplexed
+ * stream, which stays open for later queries. A few separate bulk streams carry large results. The
+ * client neither retries nor fails over, because only its caller knows which queries are safe to
+ * run twice.
  *
- * Between nodes that stream runs on libp2p. Heavy traffic opens a direct one in the background,
- * which takes the new queries once it is ready. Queries and transactions end where they began.
+ * Between nodes, the multiplexed stream runs on libp2p. Under heavy traffic, a direct TLS stream is
+ * opened in the background, and takes all new queries once it is ready. Running queries and
+ * transactions finish on the stream where they began.
  */
 import { systemClock } from '../../base/time/system-clock.ts'
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
@@ -23,7 +25,7 @@ export interface QueryConnectionsOptions
   extends Partial<ClientLimits>, Pick<ClientDeps, 'openDirect' | 'roundTripMs'> {
   /** Opens a stream to a peer, or to a local socket. */
   readonly open: ClientDeps['open']
-  /** Without it, the client requests no compressed batches. */
+  /** Decompresses result batches. If absent, the client asks for uncompressed results. */
   readonly compression?: Compression
   readonly clock?: Clock
   readonly log?: Log
@@ -36,7 +38,7 @@ export class QueryConnections {
   readonly #compression: Compression | null
   readonly #connections = new Map<string, ClientConnection>()
   readonly #direct = new Map<string, ClientConnection>()
-  /** Streams that take no new work, with their targets. Each closes once it is idle. */
+  /** Replaced streams, each with its target node. They take no new queries, and close once idle. */
   readonly #replaced = new Map<ClientConnection, string>()
   readonly #loadHandlers: PeerLoadHandler[] = []
   #closed = false
@@ -47,11 +49,11 @@ export class QueryConnections {
   }
 
   /**
-   * Sends a query, and resolves with the head of the response. A stream that breaks before that
-   * gives ERR_PEER_UNREACHABLE, with `details.started` 'no' if the request cannot have reached the
-   * target, otherwise 'unknown'. After that, `batches` throws ERR_QUERY_BROKEN with
-   * `details.rowsDelivered`. Errors of the target pass unchanged, with `details.started` 'no' if it
-   * promises that nothing was executed.
+   * Sends a query, and resolves when the first frame of the response arrives. If the stream breaks
+   * before that, it rejects with ERR_PEER_UNREACHABLE. `details.started` is then 'no' if the
+   * request cannot have reached the server, otherwise 'unknown'. If the stream breaks later,
+   * `batches` throws ERR_QUERY_BROKEN with `details.rowsDelivered`. The server's errors are passed
+   * on unchanged, with `details.started` 'no' if the server confirms that nothing was executed.
    * @throws MeshError also ERR_OVERLOADED, ERR_QUERY_TIMEOUT, ERR_QUERY_CANCELLED,
    * ERR_QUERY_TOO_LARGE, ERR_OPTION_INVALID, ERR_PROTOCOL
    */
@@ -76,7 +78,8 @@ export class QueryConnections {
         ),
       )
     }
-    // A relayed request already names the codecs of its sender, which decompresses the response.
+    // If this node only relays the request, do not decompress the result. The original sender has
+    // listed its codecs in the request, and decompresses the result itself.
     const receiver =
       (request.compressions ?? 0) === 0 ? (this.#compression?.receiver(target) ?? null) : null
     const query = new ClientQuery(this.#deps.clock, request, signal ?? null, receiver)
@@ -85,8 +88,8 @@ export class QueryConnections {
   }
 
   /**
-   * Opens the stream to a target ahead of the first query.
-   * @throws MeshError as `query`
+   * Opens the query stream to a node in advance, so that the first query need not wait for it.
+   * @throws MeshError the same errors as `query`
    */
   async warm(target: string, signal?: AbortSignal): Promise<void> {
     const cancelled = (): MeshError =>
@@ -103,12 +106,14 @@ export class QueryConnections {
     await (signal === undefined ? opened : unlessAborted(opened, signal, cancelled))
   }
 
-  /** The size of the requests behind which a ping to the target may have to wait. */
+  /** Returns the size of the unanswered requests to a node. A ping may be queued behind them. */
   unansweredBytes(target: string): number {
     return this.#connections.get(target)?.unansweredBytes ?? 0
   }
 
-  /** Queries to a target that have not ended. Open transactions count only during a statement. */
+  /**
+   * Returns the number of unfinished queries to a node. An idle open transaction does not count.
+   */
   inFlight(target: string): number {
     let count =
       (this.#connections.get(target)?.working ?? 0) + (this.#direct.get(target)?.working ?? 0)
@@ -117,12 +122,12 @@ export class QueryConnections {
     return count
   }
 
-  /** Subscribes to the load that each response reports for the node that ran the query. */
+  /** Registers a handler for the load report that comes with each query response. */
   onPeerLoad(handler: PeerLoadHandler): void {
     this.#loadHandlers.push(handler)
   }
 
-  /** Closes all connections, and fails their queries: by default with ERR_NODE_STOPPED. */
+  /** Closes all connections, and fails their queries with `reason` (default: ERR_NODE_STOPPED). */
   async close(
     reason = new MeshError('ERR_NODE_STOPPED', 'the query client was closed'),
   ): Promise<void> {

@@ -1,4 +1,4 @@
-/** Tells when the queries on a libp2p stream are worth a direct connection. */
+/** Detects when a libp2p query stream carries enough traffic to justify a direct TLS connection. */
 import { HEAVY_BYTES, HEAVY_FRAMES } from '../limits.ts'
 
 export class HeavyTraffic {
@@ -6,7 +6,10 @@ export class HeavyTraffic {
   #frames = 0
   #bytes = 0
 
-  /** Counts a frame. Returns true, and counts anew, when a second has had too many or too much. */
+  /**
+   * Counts a frame. Returns true, and resets the counts, if frames or bytes reach their limit per
+   * second.
+   */
   handleFrame(nowMs: number, bytes: number): boolean {
     if (nowMs >= this.#untilMs) {
       this.#untilMs = nowMs + 1_000

@@ -11,16 +11,24 @@ import {
 } from '../limits.ts'
 
 export interface ClientLimits {
-  /** Maximum concurrent queries to one target; more get ERR_OVERLOADED. The target may lower it. */
+  /**
+   * Maximum concurrent queries to one node; more get ERR_OVERLOADED. That node may set a lower
+   * limit.
+   */
   readonly inFlightPerTargetMax: number
   /** Maximum time to open a stream and receive Hello. */
   readonly openTimeoutMs: number
-  /** Interval of the checks that close a connection without new queries. */
+  /**
+   * Interval of the idle check, which closes a connection that had no query since the last check.
+   */
   readonly idleMs: number
-  /** Maximum concurrent large results from one target; more have to wait. */
+  /** Maximum number of large results received from one node at a time. Further ones wait. */
   readonly bulkStreamsMax: number
   readonly bulkWaitersMax: number
-  /** Unread bytes of one result. More is faster over long distances, and costs memory. */
+  /**
+   * Flow-control window: the maximum unread bytes of one result. A larger window is faster over
+   * long distances, but uses more memory.
+   */
   readonly windowBytes: number
 }
 
@@ -36,9 +44,12 @@ export const CLIENT_LIMITS: ClientLimits = {
 /** The limits and dependencies that a client's connections and bulk streams share. */
 export interface ClientDeps extends ClientLimits {
   readonly open: (target: string, protocol: string, signal: AbortSignal) => Promise<ByteStream>
-  /** Opens a stream for heavy traffic or a large result. No query waits for it. */
+  /** Opens a direct TLS stream, in the background, for heavy traffic or a large result. */
   readonly openDirect?: ClientDeps['open'] | undefined
-  /** Shortest known round trip to a target. Without it, results on libp2p are not paced. */
+  /**
+   * Returns the shortest known round trip to a node, from which the flow-control window on libp2p
+   * is sized. If absent, the window is fixed.
+   */
   readonly roundTripMs?: (target: string) => number | null
   readonly clock: Clock
   readonly log: Log | null
@@ -47,7 +58,9 @@ export interface ClientDeps extends ClientLimits {
 /** The dependencies that the bulk streams of one connection share. */
 export interface BulkDeps extends ClientDeps {
   readonly target: string
-  /** Token of the session, from Hello. */
+  /**
+   * The token from the server's Hello, which ties a bulk stream to its multiplexed query stream.
+   */
   readonly token: Uint8Array
   readonly onEnd: (end: End) => void
 }

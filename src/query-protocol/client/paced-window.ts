@@ -1,8 +1,9 @@
 /**
- * The credit window of a result on a libp2p connection. Pings and small queries wait behind the
- * bytes that are on their way, and a full window takes seconds on a slow link. So the window is
- * what has lately arrived in two round trips and a little more. It grows while the link has room,
- * and several results together fill the link's queue no more than one does.
+ * Sizes the flow-control window of a result on a shared libp2p connection. Pings and small queries
+ * wait behind the result bytes in transit, and a full-size window would delay them for seconds on a
+ * slow link. So the window is the number of bytes that recently arrived in two round trips plus 30
+ * ms. It grows while the link has spare capacity, and several results together queue no more data
+ * than one does.
  */
 import { FRAGMENT_BYTES_MIN } from '../limits.ts'
 
@@ -11,7 +12,7 @@ const SLACK_MS = 30
 
 export class PacedWindow {
   readonly #spanMs: number
-  /** Moving average of the bytes that arrive within the span. */
+  /** Moving average of the bytes received per `#spanMs` (two round trips plus some slack). */
   #bytes = FIRST_BYTES
   #lastMs: number
 

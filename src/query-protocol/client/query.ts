@@ -1,4 +1,4 @@
-/** One query at the client, from the request to its last batch, across its streams. */
+/** The client-side state of one query, from sending its request to receiving its last batch. */
 import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { EngineBatch } from '../results/encoded-result.ts'
@@ -20,24 +20,28 @@ import {
   unknownOutcome,
 } from '../write-outcome.ts'
 
-/** The part of a stream that its queries use. */
+/** The methods that a query calls on the stream that carries it. */
 export interface QueryChannel {
   /** Asks the server to cancel the query. */
   cancel(query: ClientQuery): void
-  /** The query has ended at the client. */
+  /**
+   * Tells the stream that the query has ended on the client side, so that it can forget the query.
+   */
   ended(query: ClientQuery): void
 }
 
 export interface QueryConnection extends QueryChannel {
-  /** Whether the server reports a write as stopped only if nothing was kept. */
+  /** True if the server reports a write as cancelled or timed out only when it did not commit. */
   readonly reportsOutcomes: boolean
   readonly transport: QueryResponse['transport']
-  /** Whether the transport has taken the request. If not, the server cannot have seen it. */
+  /** Whether the request was handed to the transport. If not, the server cannot have seen it. */
   isSent(query: ClientQuery): boolean
 }
 
 export interface QueryBulkStream extends QueryChannel {
-  /** Reports that the consumer has read batches of this size. */
+  /**
+   * Reports that the consumer has read `bytes` of the result, so that more credit can be granted.
+   */
   consumed(query: ClientQuery, bytes: number): void
 }
 
@@ -50,19 +54,19 @@ interface ReceivedBatch {
 export class ClientQuery {
   readonly request: QueryRequest
   readonly response: Promise<QueryResponse>
-  /** Id on the connection. 0 until the request is sent. */
+  /** The query's id on its connection; 0 until the request is sent. */
   id = 0
-  /** Number of the request's frame in the writer of the connection. */
+  /** Sequence number of the request's frame, used to check whether the request has been sent. */
   frameNumber = 0
   frameBytes = 0
   connection: QueryConnection | null = null
-  /** The stream with the rest of a large result. */
+  /** The bulk stream that carries the rest of a large result; null if none is attached. */
   bulk: QueryBulkStream | null = null
   readonly deadlineMs: number
-  /** Bit mask of the batch codecs that the request offers to accept. */
+  /** Bit mask of the compression codecs that the client accepts for result batches. */
   readonly compressions: number
   readonly #clock: Clock
-  /** Set while a stopped write waits for its outcome. */
+  /** Set while a cancelled or timed-out write waits for the server to say whether it committed. */
   #write: PendingWrite | null = null
   readonly #receiver: ResultReceiver | null
   #codec: Codec | null = null
@@ -77,8 +81,8 @@ export class ClientQuery {
   #trailer: QueryTrailer | null = null
   #exhausted = false
   /**
-   * Batches that nobody has read yet. A linked list, because removing the first item of an array
-   * calls into C++, and most results have one batch.
+   * Head of the list of received batches that the consumer has not read yet. It is a linked list
+   * because `Array.shift` calls into C++, and most results have only one batch.
    */
   #first: ReceivedBatch | null = null
   #last: ReceivedBatch | null = null
@@ -89,7 +93,7 @@ export class ClientQuery {
   #rowsDelivered = 0
   #fragments: Uint8Array[] = []
   #fragmentBytes = 0
-  /** Credit for the fragments that has not been granted yet. */
+  /** Flow-control credit for received fragments that has not yet been returned to the server. */
   #owedBytes = 0
 
   constructor(
@@ -111,7 +115,8 @@ export class ClientQuery {
     if (signal !== null) {
       this.#onAbort = guarded(() => {
         const cancelled = new MeshError('ERR_QUERY_CANCELLED', 'the caller cancelled the query')
-        // A server that has failed will not report the outcome.
+        // If the abort was caused by the server's failure, do not wait for the outcome of a write:
+        // report it as unknown at once.
         const isLost = signal.reason instanceof MeshError && isUnanswered(signal.reason)
         if (isLost && this.#mayCommit) this.stop(unknownOutcome(signal.reason))
         else this.#interrupt(cancelled)
@@ -129,7 +134,9 @@ export class ClientQuery {
     return this.#responded
   }
 
-  /** Null until the result has ended. */
+  /**
+   * The summary that follows the last batch (rows, time, load); null until the result has ended.
+   */
   get trailer(): QueryTrailer | null {
     return this.#trailer
   }
@@ -138,7 +145,7 @@ export class ClientQuery {
     return this.#isFoundToWrite || mayCommit(this.request)
   }
 
-  /** The server runs the statement as a write, although its text looks like a read. */
+  /** Handles the server's notice that the statement writes, although its text looks like a read. */
   handleWriting(): void {
     this.#isFoundToWrite = true
     this.request.onWrite?.()
@@ -153,7 +160,10 @@ export class ClientQuery {
     )
   }
 
-  /** Stops the query. A write that was sent waits for the server to say what became of it. */
+  /**
+   * Cancels the query. A write that was already sent waits for the server to say whether it
+   * committed.
+   */
   #interrupt(reason: MeshError): void {
     if (this.#ended || this.#write !== null) return
     if (this.id === 0 || this.#responded || !this.#mayCommit) return this.stop(reason)
@@ -167,7 +177,7 @@ export class ClientQuery {
     this.fail(isInDoubt && this.#mayCommit ? unknownOutcome(error) : error)
   }
 
-  /** Returns false for a frame that is not allowed. */
+  /** Handles the first frame of the response. Returns false if the frame violates the protocol. */
   handleResponse(wire: Response): boolean {
     const format = decodeFormat(wire.format)
     const route = wire.route === undefined ? null : decodeRoute(wire.route)
@@ -188,7 +198,7 @@ export class ClientQuery {
     this.#responded = true
     if (wire.end !== undefined) this.handleEnd(wire.end)
     const iterator = new BatchIterator(this)
-    // A small uncompressed result needs no receiver.
+    // Skip the decompressing receiver if the result is complete in this frame and uncompressed.
     const isReceived = this.#receiver !== null && (wire.end === undefined || codec !== null)
     this.#resolve({
       format,
@@ -239,8 +249,9 @@ export class ClientQuery {
   }
 
   /**
-   * Nobody can consume a part of a batch, so its credit is granted once all earlier batches are
-   * read. The size limit of a batch bounds the memory.
+   * Grants credit for the fragments of an incomplete batch, once all earlier batches have been
+   * read. Otherwise a batch larger than the window could never arrive. The size limit for batches
+   * still bounds the memory.
    */
   #grantFragments(): void {
     if (this.#owedBytes === 0 || this.#first !== null) return
@@ -248,7 +259,9 @@ export class ClientQuery {
     this.#owedBytes = 0
   }
 
-  /** Builds a batch; null if it is compressed without an agreed codec. */
+  /**
+   * Builds a batch from received bytes. Returns null if it is compressed, but no codec was agreed.
+   */
   #batch(rows: number, bytes: Uint8Array, rawBytes: number | undefined): EngineBatch | null {
     if (rawBytes === undefined) return { rows, bytes }
     return this.#codec === null ? null : { rows, bytes, rawBytes }
@@ -264,7 +277,7 @@ export class ClientQuery {
     }
   }
 
-  /** Ends the query at the client, and drops the batches that nobody has read. */
+  /** Fails the query on the client side, and drops the batches that have not been read. */
   fail(cause: MeshError): void {
     if (this.#ended) return
     const isCutOff = this.#responded && this.#mayCommit
@@ -278,7 +291,7 @@ export class ClientQuery {
     this.#waiter = null
   }
 
-  /** Ends the query because its stream broke. */
+  /** Fails the query because its stream broke. */
   breakOff(why: string, cause: unknown): void {
     if (!this.#responded) {
       const started = this.#isSent() ? 'unknown' : 'no'
@@ -293,7 +306,7 @@ export class ClientQuery {
     }
   }
 
-  /** Ends the query, and cancels it at the server. */
+  /** Fails the query on the client side, and tells the server to cancel it. */
   stop(error: MeshError): void {
     if (this.#ended) return
     const withFacts =
@@ -303,7 +316,8 @@ export class ClientQuery {
     const channel = this.bulk ?? this.connection
     this.fail(withFacts)
     channel?.cancel(this)
-    // The next step of the transaction uses the connection, and must find this one cancelled.
+    // In a transaction, also send the cancel on the multiplexed stream, so that it reaches the
+    // server before the transaction's next statement does.
     if (channel !== this.connection && this.request.transaction !== undefined)
       this.connection?.cancel(this)
   }

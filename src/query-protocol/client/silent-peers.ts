@@ -1,30 +1,35 @@
 /**
- * Distinguishes a hung peer from one whose query is slow. While a query waits for its first row,
- * its peer is pinged on the same connection. A healthy process responds at once, however long the
- * query takes.
+ * Distinguishes a hung ("silent") peer from one whose query is merely slow. While a query waits for
+ * its first row, the peer is pinged on the same connection. A healthy process answers a ping at
+ * once, however long the query takes.
  *
- * A busy process takes longer. So a response to any query counts as well, and a peer with slow
- * pings gets a longer timeout: failing over would only add to the load. On a slow link the
- * ping waits behind results, so their bytes count too.
+ * A busy peer answers pings late, and failing over would only add load. So a response to any query
+ * also counts as a sign of life, and a peer with slow pings gets a longer timeout. On a slow link a
+ * ping queues behind results, so incoming bytes count as a sign of life too.
  */
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { background } from '../../base/background.ts'
 
 export interface SilentPeersDeps {
-  /** Resolves when the peer responds; rejects after some seconds without a response. */
+  /**
+   * Pings the peer. Resolves when it responds, and rejects after some seconds without a response.
+   */
   readonly ping: (peerId: string) => Promise<unknown>
-  /** The network's round-trip time; null while unknown. */
+  /** Returns the network round-trip time to the peer; null while unknown. */
   readonly latencyTo: (peerId: string) => number | null
-  /** Round-trip time that grows while either end is busy. Replaces `latencyTo` where known. */
+  /**
+   * Returns a smoothed round-trip time, which grows while either node is busy. If known, it is used
+   * instead of `latencyTo`.
+   */
   readonly smoothedRttTo?: (peerId: string) => number | null
   /** Bytes that have arrived so far on the connection that carries the pings. */
   readonly receivedBytes?: (peerId: string) => number
-  /** Bytes of requests that may be ahead of a ping on that connection. */
+  /** Returns the bytes of requests that may be queued ahead of a ping to the peer. */
   readonly unansweredBytes?: (peerId: string) => number
   readonly clock: Clock
-  /** Ping timeout, to which some round trips are added. Default 400. */
+  /** Base timeout for a ping, to which four round trips are added. Default: 400. */
   readonly answerMs?: number
-  /** Limit for the timeout of a peer with slow pings. Default 5,000. */
+  /** Upper limit to which a peer's ping timeout grows after slow pings. Default: 5,000. */
   readonly slowPingMsMax?: number
 }
 
@@ -36,31 +41,43 @@ interface Wait {
 interface PeerState {
   /** Queries that wait for the peer, oldest first. */
   readonly waits: Set<Wait>
-  /** Time of the last response, or of the end of a failed ping. */
+  /** When the peer last responded, or when the last ping to it ended. */
   heardMs: number
-  /** Longest time of a recent ping. */
+  /** Duration of the slowest recent ping to the peer. */
   slowestMs: number
   isPinged: boolean
-  /** Time of the unanswered ping; null while the peer responds. */
+  /** When the ping that went unanswered was sent; null while the peer responds. */
   silentSinceMs: number | null
 }
 
 const CHECK_INTERVAL_MS = 150
-/** A peer is pinged after this time without a first row or a ping response. */
+/** A peer is pinged once a query has waited this long without any response from that peer. */
 const PING_AFTER_MS = 300
-/** Default ping timeout. With the two times above, detection stays below 1 s. */
+/**
+ * Default ping timeout. Together with the check interval and the delay before the ping, a hung peer
+ * is detected within 1 s.
+ */
 const ANSWER_MS = 400
 const ROUND_TRIPS = 4
-/** Requests ahead of a ping get the time that they take at 1 Mbit/s, up to the stream's window. */
+/**
+ * Extends the ping timeout by the time to upload the requests queued ahead of it, assuming 1
+ * Mbit/s, but by at most 8 s.
+ */
 const UPLOAD = { bytesPerMs: 125, msMax: 8_000 } as const
-/** More than gossip brings within a ping timeout. */
+/**
+ * If this many bytes arrive from a peer during a ping timeout, the peer counts as alive. Gossip
+ * alone sends less.
+ */
 const FLOWING_BYTES = 4 << 10
 /** The ping timeout grows to this multiple of the slowest recent ping. */
 const SLOW_PING_FACTOR = 3
 const SLOW_PING_MS_MAX = 5_000
-/** The slowest ping's time decays by this factor with each later ping. */
+/** With each ping, the remembered duration of the slowest ping is multiplied by this factor. */
 const SLOW_PING_DECAY = 0.7
-/** Drop the record after 60 s: SWIM has decided by then. */
+/**
+ * A peer's record is dropped after 60 s. By then the SWIM failure detector has ruled on a hung
+ * peer.
+ */
 const FORGET_MS = 60_000
 
 export class SilentPeers {
@@ -77,8 +94,9 @@ export class SilentPeers {
   }
 
   /**
-   * Watches the peer for one query. Call the returned function to stop, with whether the peer has
-   * responded. `onSilent` is called once if the peer hangs, at once if that is known already.
+   * Watches a peer while one query waits for it. `onSilent` is called once if the peer hangs, and
+   * immediately if it is already known to hang. To stop watching, call the returned function with
+   * whether the peer answered.
    */
   watch(peerId: string, onSilent: () => void): (hasAnswered: boolean) => void {
     const nowMs = this.#deps.clock.nowMs()
@@ -117,7 +135,7 @@ export class SilentPeers {
     })
   }
 
-  /** Pings the peer if that is due. Returns false if it needs no further check. */
+  /** Pings the peer if a ping is due. Returns false if the peer needs no further checks. */
   #check(peerId: string, peer: PeerState): boolean {
     const { waits, heardMs, silentSinceMs, isPinged } = peer
     const nowMs = this.#deps.clock.nowMs()
@@ -153,7 +171,8 @@ export class SilentPeers {
     }
     const wait = (dueMs: number): void => {
       timer = clock.setTimer(dueMs - clock.nowMs(), () => {
-        // A late timer means that this process was too busy to read the response: wait longer.
+        // If the timer fired late, this process may have been too busy to read the response, so
+        // wait longer.
         if (clock.nowMs() - dueMs > CHECK_INTERVAL_MS) wait(clock.nowMs() + CHECK_INTERVAL_MS)
         else if (peer.heardMs > sentMs && peer.heardMs + limitMs > clock.nowMs())
           wait(peer.heardMs + limitMs)
