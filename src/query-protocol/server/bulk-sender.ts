@@ -1,6 +1,6 @@
 /**
- * Sends the batches of one query on a bulk stream while the consumer's credit lasts. A consumer
- * that stops reading thereby stops the engine.
+ * Sends one query's result batches on a bulk stream, as far as the client's flow-control credit
+ * allows. If the client stops reading, the engine is paused too.
  */
 import { MeshError } from '../../base/errors.ts'
 import type { EngineBatch } from '../results/encoded-result.ts'
@@ -28,11 +28,11 @@ export class BulkSender {
   #ended = false
   #error: MeshError | null = null
   #wake: (() => void) | null = null
-  /** Frames held back so that small batches share a send. */
+  /** Frames held back briefly, so that several small batches go out in one write. */
   #held: Uint8Array[] = []
   #heldBytes = 0
   #flushing: NodeJS.Immediate | null = null
-  /** Called when the consumer cancels or its stream closes. */
+  /** Called when the client cancels the query or closes the bulk stream. */
   onStopped: ((error: MeshError) => void) | null = null
 
   constructor(
@@ -53,14 +53,14 @@ export class BulkSender {
     return this.#stream.isAlone
   }
 
-  /** The last frame of the query was sent, or the stream is closed. */
+  /** True once the query's last frame was sent, or the stream has closed. */
   get ended(): boolean {
     return this.#ended
   }
 
   /**
-   * Resolves when the transport has the batch.
-   * @throws MeshError when the query is stopped, or the consumer took nothing for `stallMs`
+   * Sends a batch, waiting for credit if necessary. Resolves when the transport has taken it.
+   * @throws MeshError when the query is stopped, or the client read nothing for `stallMs`
    */
   async send(batch: EngineBatch): Promise<void> {
     const { bytes, rows, rawBytes } = batch
@@ -94,19 +94,22 @@ export class BulkSender {
     } while (at < bytes.length)
   }
 
-  /** On a shared connection fragments shrink with the credit, which is small on a slow link. */
+  /**
+   * Returns the size of the next fragment of a batch. On a shared libp2p connection, fragments
+   * shrink with the available credit, which is small on a slow link.
+   */
   #fragmentBytes(batchBytes: number): number {
     if (this.isAlone) return FRAGMENT_ALONE_BYTES
     const leastBytes = Math.max(FRAGMENT_BYTES_MIN, (4 * batchBytes) / BATCH_FRAGMENTS_MAX)
     return Math.ceil(Math.min(FRAGMENT_BYTES, Math.max(leastBytes, this.#creditBytes / 4)))
   }
 
-  /** Tells the client that this stream carries nothing more of the query. */
+  /** Tells the client that no more frames of this query will come on this bulk stream. */
   release(): void {
     this.finish(encodeFrame({ cancel: { id: this.#id } }))
   }
 
-  /** Sends the last frame, End or Failure, after everything else. */
+  /** Sends the query's last frame, such as End or Failure, after all held frames. */
   finish(frame: Uint8Array): void {
     if (this.#ended) return
     this.#hold(frame)
@@ -114,7 +117,7 @@ export class BulkSender {
     this.#ended = true
   }
 
-  /** Makes a waiting `send` throw. */
+  /** Stops sending: the current or next call of `send` throws `error`. */
   stop(error: MeshError): void {
     this.#error ??= error
     this.#wake?.()
@@ -142,7 +145,9 @@ export class BulkSender {
     this.#wake?.()
   }
 
-  /** Waits for credit, for a writable stream, or for the end of the query. */
+  /**
+   * Waits until credit arrives, the stream becomes writable, or the query is stopped or times out.
+   */
   async #progress(): Promise<void> {
     await new Promise<void>((resolve) => {
       const timer = this.#context.clock.setTimer(this.#context.stallMs, () => {
@@ -155,7 +160,8 @@ export class BulkSender {
             details: { reason: 'stalled' },
           },
         )
-        // The transport still holds data, so the next query could not use the stream either.
+        // If unsent data still blocks the stream, abort the stream, because no later query could
+        // use it.
         if (this.#writer.isBlocked) this.#stream.abort(this.#error)
         resolve()
       })

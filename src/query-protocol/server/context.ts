@@ -23,7 +23,7 @@ export interface ServerContext {
   readonly handler: QueryHandler
   readonly inFlightPerStreamMax: number
   readonly stallMs: number
-  /** Null: this node compresses no batches. */
+  /** Compresses result batches; null if this node does not compress. */
   readonly compression: Compression | null
   readonly clock: Clock
   readonly log: Log | null

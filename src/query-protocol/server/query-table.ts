@@ -1,12 +1,12 @@
 /**
- * The queries of a stream by id: a hash table with open addressing and linear probing. Removal
- * moves entries back, so there are no tombstones.
+ * A hash table of a stream's queries by id, with open addressing and linear probing. Deletion
+ * shifts later entries back, so there are no tombstones.
  *
- * It replaces `Map` because of the garbage collector. Under steady insertion and deletion V8
- * rebuilds a Map every few dozen queries, and the old table keeps a pointer to the new one. Once an
- * old table is promoted to the old generation, minor collections keep every later table alive, with
- * all its finished queries, until the next full collection. Measured in one process, memory to
- * memory: 196,000 queries a second instead of 115,000, and minor pauses of 0.2 ms instead of 10 ms.
+ * It replaces `Map` to reduce garbage collection. Under constant insertion and deletion, V8
+ * rebuilds a Map every few dozen queries, and the old table keeps a pointer to the new one. Once
+ * one old table is promoted to the old generation, it keeps all later tables and their finished
+ * queries alive until the next full collection. Measured within one process, without a network:
+ * 196,000 queries a second instead of 115,000, and minor GC pauses of 0.2 ms instead of 10 ms.
  */
 const slotsMin = 64
 
@@ -15,14 +15,20 @@ export class QueryTable<Query extends object> {
   #queries: Array<Query | null> = new Array<Query | null>(slotsMin).fill(null)
   #mask = slotsMin - 1
   #size = 0
-  /** Number of entries outside their home slot. Usually 0, since ids are sequential. */
+  /**
+   * Number of entries that a collision moved out of their own hash slot. Usually 0, as ids are
+   * sequential.
+   */
   #displaced = 0
 
   get size(): number {
     return this.#size
   }
 
-  /** O(1) for sequential ids. A caller whose ids collide slows down only its own stream. */
+  /**
+   * Looks up a query, in O(1) for sequential ids. A client with colliding ids slows only its own
+   * stream.
+   */
   get(id: number): Query | undefined {
     return this.#queries[this.#slotOf(id)] ?? undefined
   }
@@ -34,7 +40,7 @@ export class QueryTable<Query extends object> {
   set(id: number, query: Query): void {
     let slot = this.#slotOf(id)
     if (this.#queries[slot] === null) {
-      // At most half full, so that probes are short and always find a free slot.
+      // Keep the table at most half full, so that probing is short and always finds a free slot.
       if (2 * (this.#size + 1) > this.#mask + 1) {
         this.#grow()
         slot = this.#slotOf(id)
@@ -57,13 +63,14 @@ export class QueryTable<Query extends object> {
   }
 
   /**
-   * Fills the free slot from the entries that follow it. Returns the slot that is free afterwards.
+   * After a deletion, shifts the following entries back into the gap, so that linear probing still
+   * finds them. Returns the slot that ends up free.
    */
   #moveBack(from: number): number {
     let free = from
     for (let at = (free + 1) & this.#mask; this.#queries[at] !== null; at = (at + 1) & this.#mask) {
       const id = this.#ids[at] as number
-      // Move the entry into the free slot unless that lies before the entry's own slot.
+      // Move the entry into the free slot, unless that slot lies before the entry's own hash slot.
       if (((at - id) & this.#mask) < ((at - free) & this.#mask)) continue
       if (this.#isAtHome(id, free)) this.#displaced--
       this.#ids[free] = id
@@ -77,12 +84,14 @@ export class QueryTable<Query extends object> {
     return (id & this.#mask) === slot
   }
 
-  /** Returns a copy, so that the table may change during the iteration. */
+  /**
+   * Returns the queries in a new array, so that the caller may modify the table while iterating.
+   */
   values(): Query[] {
     return this.#queries.filter((query) => query !== null)
   }
 
-  /** The slot of the id, or the free slot where it would go. */
+  /** Returns the slot that holds `id`, or the free slot where it would be inserted. */
   #slotOf(id: number): number {
     let slot = id & this.#mask
     while (this.#queries[slot] !== null && this.#ids[slot] !== id) slot = (slot + 1) & this.#mask

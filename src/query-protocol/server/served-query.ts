@@ -1,6 +1,7 @@
 /**
- * One query at the server. A small result leaves as one Response frame. For a larger or slower one
- * the server sends the head, and the client attaches a bulk stream for the rest.
+ * The server-side state of one query. A small result is sent in a single Response frame. For a
+ * large or slow result, the server sends the first frame (the "head"), and the client then attaches
+ * a bulk stream for the rest.
  */
 import { MeshError, toMeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
@@ -21,13 +22,18 @@ import type { QueryRequest } from '../wire/types.ts'
 import { loggedError } from '../logged-error.ts'
 import { mayCommit, PendingWrite } from '../write-outcome.ts'
 
-/** The stream of a query. Shared by all queries of the stream, to save closures for each query. */
+/**
+ * The stream that a query arrived on. All its queries share this object, which avoids allocating
+ * closures for each query.
+ */
 export interface QueryHost {
   readonly context: ServerContext
   readonly remote: StreamRemote
   readonly alarm: Alarm
   sendAnswer(frame: Uint8Array): void
-  /** The id is free again. The handler may still be cleaning up. */
+  /**
+   * Called when a query has ended and its id may be reused. Its handler may still be cleaning up.
+   */
   ended(query: ServedQuery): void
 }
 
@@ -35,7 +41,7 @@ export interface ServedQueryOptions {
   readonly id: number
   readonly request: QueryRequest
   readonly inlineBytes: number
-  /** Size of the request. */
+  /** Size of the request's frame in bytes. */
   readonly frameBytes: number
 }
 
@@ -57,7 +63,9 @@ export class ServedQuery {
   #partBytes = 0
   #headSent = false
   #bulk: BulkSender | null = null
-  /** The direct stream that replaces `#bulk` before the next batch. */
+  /**
+   * A direct TLS stream that will replace the current bulk stream before the next batch is sent.
+   */
   #nextBulk: BulkSender | null = null
   #compressing: CompressingSender | null = null
   #conversion: Conversion | null = null
@@ -100,7 +108,10 @@ export class ServedQuery {
     }
   }
 
-  /** See `QueryContext.beginWrite`. */
+  /**
+   * Marks the query as a write, so that a later cancel or timeout waits to learn whether it
+   * committed.
+   */
   beginWrite(): void {
     if (this.#stopped !== null) throw this.#stopped
     if (this.#write !== null) return
@@ -109,7 +120,7 @@ export class ServedQuery {
       this.#host.sendAnswer(encodeFrame({ writing: this.id }))
   }
 
-  /** Stops the query. A write goes on until its outcome is known, or for a short time. */
+  /** Stops the query. For a write, first waits briefly to learn whether it committed. */
   stop(error: MeshError): void {
     if (this.#ended || this.#write?.waitsAfter(error) !== true) return this.halt(error)
     this.#deadlineMs = Infinity
@@ -131,7 +142,9 @@ export class ServedQuery {
     this.#onAttached?.()
   }
 
-  /** Attaches a bulk stream. Returns false if the query needs none. */
+  /**
+   * Attaches a bulk stream for the rest of the result. Returns false if the query does not need it.
+   */
   attach(sender: BulkSender): boolean {
     if (this.#ended || !this.#headSent) return false
     if (this.#bulk === null) this.#bulk = sender
@@ -153,14 +166,15 @@ export class ServedQuery {
       this.#chooseCompression(response)
       batches = response.batches[Symbol.asyncIterator]()
       const { formats } = this.#request
-      // Batches that another node has compressed pass unread.
+      // Convert the result if the client does not accept its format. Batches that a different node
+      // has compressed are passed on unchanged.
       if (formats && !takesFormat(formats, response.format) && !response.compression)
         this.#conversion = (await import('../results/conversion.ts')).conversionOf(
           response,
           formats,
         )
-      // The head is the whole response to a `begin`, which has no batches and ends with the
-      // transaction.
+      // For a BEGIN, send the response's first frame at once. It has no batches, and its result
+      // stays open until the transaction ends.
       if (this.#request.transaction?.step === 'begin' && this.#stopped === null)
         this.#sendHead(response, null)
       while (!this.#isStopped()) {
@@ -173,7 +187,8 @@ export class ServedQuery {
           break
         }
         const sending = this.#take(response, this.#conversion?.convert(next.value) ?? next.value)
-        // Most results are small, and a needless await would take as long as encoding the response.
+        // Await only if there is something to wait for: most results are small, and a needless
+        // await would cost as much as encoding the response.
         if (sending !== null) await sending
       }
     } catch (error) {
@@ -192,11 +207,14 @@ export class ServedQuery {
     const offered = this.#request.compressions ?? 0
     if (offered === 0) return
     const sender = this.#context.compression?.sender(offered, this.#host.remote) ?? null
-    // A relay may pass on batches that another node has compressed with another codec.
+    // When relaying, batches may already be compressed. Do not compress them with a second codec.
     if ((compression ?? null) === null || compression === sender?.codec) this.#compressing = sender
   }
 
-  /** Returns null if the batch waits to be sent together with the head. */
+  /**
+   * Sends a result batch, compressed if worthwhile. Returns null if the batch was only buffered, to
+   * be sent with the response's first frame.
+   */
   #take(response: QueryResponse, batch: EngineBatch): Promise<void> | null {
     return this.#compressing?.isDue(batch) === true
       ? this.#sendCompressed(response, this.#compressing.compress(batch))
@@ -223,17 +241,25 @@ export class ServedQuery {
     return null
   }
 
-  /** A method, because the type checker assumes that a field keeps its value across an await. */
+  /**
+   * Whether the query was stopped. It is a method because TypeScript assumes that a field keeps its
+   * value across an await.
+   */
   #isStopped(): boolean {
     return this.#stopped !== null
   }
 
-  /** A method, because the type checker assumes that a field keeps its value across a call. */
+  /**
+   * Returns `#ended`. It is a method because TypeScript assumes that a field keeps its value across
+   * a call.
+   */
   #isEnded(): boolean {
     return this.#ended
   }
 
-  /** Sends the head soon, even if the rest of the result is slow. */
+  /**
+   * Sets a short timer, so that buffered rows are sent soon even if the rest of the result is slow.
+   */
   #expectMore(response: QueryResponse): void {
     this.#response = response
     this.#headDueMs = this.#context.clock.nowMs() + HEAD_DELAY_MS
@@ -273,7 +299,7 @@ export class ServedQuery {
   #sendHead(response: QueryResponse, end: End | null): void {
     if (this.#headSent || this.#ended) return
     this.#headDueMs = Infinity
-    // Only the entry node reports the route, to its client.
+    // Include the route report only for a direct client, not for a peer that forwarded the query.
     const route = this.#request.visited.length === 0 ? response.route : null
     const frame = encodeResponse(
       this.id,
@@ -299,7 +325,10 @@ export class ServedQuery {
     this.#host.sendAnswer(frame)
   }
 
-  /** The head names the codec for all batches, before it is known whether one gets compressed. */
+  /**
+   * Returns the compression codec to announce in the response's first frame, or 0 for none. It
+   * applies to all batches, so it may be announced before any batch is actually compressed.
+   */
   #compressionOf({ compression }: QueryResponse, end: End | null): number {
     if (compression !== undefined && compression !== null) return numberOfCodec(compression)
     if (
@@ -316,9 +345,9 @@ export class ServedQuery {
     const end = encodeEnd(this.id, trailer, this.#context.inFlight() - 1)
     if (!this.#headSent) this.#sendHead(response, end)
     else if (this.#bulk !== null) this.#bulk.finish(encodeFrame({ end }))
-    // All rows went with the head: a late end needs no bulk stream.
+    // All rows went out in the first frame, so send End on the multiplexed stream.
     else this.#host.sendAnswer(encodeFrame({ end }))
-    // Sending may find the stream closed, which ends the query.
+    // Sending may have found the stream closed, and so already ended the query.
     if (this.#isEnded()) return
     this.#context.counters.succeeded++
     this.#end()
@@ -327,7 +356,8 @@ export class ServedQuery {
   #fail(cause: MeshError): void {
     if (this.#ended) return
     const error = this.#write?.explain(cause) ?? cause
-    // End the query first: sending may find the stream closed and call `stop`.
+    // Mark the query as ended before sending, because sending may find the stream closed and call
+    // `stop`.
     this.#end()
     if (error.code === 'ERR_QUERY_CANCELLED') this.#context.counters.cancelled++
     else if (error.code === 'ERR_QUERY_TIMEOUT') this.#context.counters.timedOut++
@@ -349,7 +379,10 @@ export class ServedQuery {
     this.#host.ended(this)
   }
 
-  /** Created on first use: an AbortController costs as much as decoding the request. */
+  /**
+   * The query's abort signal. It is created lazily: an AbortController costs as much as decoding
+   * the request.
+   */
   get signal(): AbortSignal {
     this.#controller ??= new AbortController()
     if (this.#stopped !== null) this.#controller.abort(this.#stopped)
@@ -358,9 +391,9 @@ export class ServedQuery {
 }
 
 /**
- * The context for the handler. It is a class because V8 makes a hidden class for every evaluation
- * of an object literal with a getter. Those live in the old generation and keep the getter's
- * closure, and with it the whole query, in memory until the next full collection.
+ * The context passed to the query handler. It is a class, not an object literal, because V8 creates
+ * a new hidden class each time a literal with a getter is evaluated. That hidden class would keep
+ * the whole query in memory until the next full garbage collection.
  */
 class HandlerContext {
   readonly remote: StreamRemote

@@ -1,7 +1,7 @@
 /**
- * The server of `/reedbase/query/1.0`. The first frame of a stream sets its purpose: Hello opens a
- * session that multiplexes requests and small results; Attach makes the stream the bulk stream of
- * one query of a session.
+ * The server of the protocol `/reedbase/query/1.0`. The first frame of a stream determines its
+ * purpose. Hello opens a session, which multiplexes requests and small results. Attach makes it a
+ * bulk stream, which carries the large result of one of a session's queries.
  */
 import { randomBytes } from 'node:crypto'
 import { systemClock } from '../../base/time/system-clock.ts'
@@ -38,11 +38,11 @@ export interface QueryServerOptions {
   readonly inFlightPerStreamMax?: number
   /** A query is cancelled when its consumer reads nothing for this long. Default 30,000. */
   readonly stallMs?: number
-  /** Timeout for the first frame of a stream. Default 10,000. */
+  /** Timeout for a new stream's first frame, in ms. Default: 10,000. */
   readonly helloTimeoutMs?: number
   /** Maximum client programs on the local socket; more are refused. Default: no limit. */
   readonly localClientsMax?: number
-  /** Without it, this node compresses no batches. */
+  /** Compresses result batches. If absent, this node sends all results uncompressed. */
   readonly compression?: Compression
   readonly clock?: Clock
   readonly log?: Log
@@ -54,19 +54,19 @@ interface OpenBulk {
   readonly closed: Promise<void>
 }
 
-/** Minimum time for clients to read the last frames when the node stops. */
+/** Minimum time that clients get to read their last frames when the node shuts down. */
 const LAST_FRAMES_MS = 500
-/** Maximum time for the clients to close their streams at the very end. */
+/** Maximum time that the last step of a shutdown waits for clients to close their streams. */
 const CLOSE_MS = 2_000
 
 interface StreamHandler {
-  /** Returns false for a frame that is not allowed. */
+  /** Handles a received frame. Returns false if the frame violates the protocol. */
   readonly onFrame: (frame: Frame, frameBytes: number) => boolean
   readonly onClosed: () => void
   readonly onUnblocked: () => void
 }
 
-/** Handles a stream that this side has closed. */
+/** A handler that ignores all events, for a stream that the server has already closed. */
 const closedStream: StreamHandler = {
   onFrame: () => true,
   onClosed: () => undefined,
@@ -78,7 +78,7 @@ export class QueryServer {
   readonly #helloTimeoutMs: number
   readonly #localClientsMax: number
   #localClients = 0
-  /** Sessions by token, in hex. */
+  /** The open query sessions, keyed by their token in hexadecimal. */
   readonly #sessions = new Map<string, ServerSession>()
   readonly #bulkStreams = new Map<ByteStream, OpenBulk>()
   #inFlight = 0
@@ -122,7 +122,7 @@ export class QueryServer {
     }
   }
 
-  /** Queries whose handler or result has not ended. */
+  /** Number of queries that are still running or sending their result. */
   get inFlight(): number {
     return this.#inFlight
   }
@@ -182,8 +182,8 @@ export class QueryServer {
   }
 
   /**
-   * Refuses new queries with ERR_DRAINING, gives the running ones up to `boundMs`, fails the rest,
-   * and closes the streams once their last frames are out.
+   * Begins a shutdown. Refuses new queries with ERR_DRAINING, gives running ones up to `boundMs`,
+   * and fails the rest. Then closes the streams, once their last frames are sent.
    */
   async drain(boundMs: number): Promise<void> {
     const { clock } = this.#context
@@ -203,9 +203,10 @@ export class QueryServer {
       'ERR_DRAINING',
       'the node is shutting down and gave the query no more time',
     )
-    // Closing a stream tells its client that the unanswered requests have not started.
+    // Stop the queries before closing their streams. A close tells the client that its unanswered
+    // requests never started, which would be false for a running query.
     await Promise.all(sessions.flatMap((session) => session.stopAll(reason)))
-    // A client that reads nothing must not hold up the shutdown.
+    // Limit the wait, so that a client that reads nothing cannot hold up the shutdown.
     await waitAtMost(
       clock,
       Math.max(endMs - clock.nowMs(), LAST_FRAMES_MS),
@@ -214,8 +215,8 @@ export class QueryServer {
   }
 
   /**
-   * Closes the streams that clients have opened since the drain, and waits until they have read
-   * that none of their requests has begun. Call it after `drain`, before the connections are cut.
+   * Closes the streams that clients have opened since `drain`, and waits until those clients have
+   * learned that their requests never started. Call it after `drain`, before connections are cut.
    */
   async close(): Promise<void> {
     this.#closed = true
@@ -232,8 +233,8 @@ export class QueryServer {
   }
 
   /**
-   * Closes the bulk streams first, and waits until their clients have read them: a client gives up
-   * the bulk transfers of a session that ends.
+   * Closes the bulk streams, waits until clients have read them, and then closes the sessions. The
+   * order matters, because a client aborts its bulk transfers when their session ends.
    */
   async #closeStreams(sessions: readonly ServerSession[]): Promise<void> {
     await Promise.all(
@@ -266,12 +267,12 @@ export class QueryServer {
   ): StreamHandler {
     const { log, counters, inFlightPerStreamMax: inFlightMax } = this.#context
     if (this.#closed) {
-      // Without a Hello, the client knows that its requests were not read.
+      // Abort without sending Hello, from which the client knows that its requests were never read.
       stream.abort(new MeshError('ERR_NODE_STOPPED', 'the node has stopped'))
       return closedStream
     }
     const token = randomBytes(SESSION_TOKEN_BYTES)
-    // Respond even to a refused version, so that the other side can name both versions.
+    // Send Hello even if the client's version is refused, so that its error can name both versions.
     const requestBytesMax = REQUEST_FRAME_BYTES_MAX
     writer.push(
       encodeFrame({
@@ -317,13 +318,15 @@ export class QueryServer {
   #openBulk(stream: ByteStream, writer: FrameWriter, first: Attach): StreamHandler | null {
     let sender: BulkSender | null = null
     const attach = ({ wireVersion, token, id, credit }: Attach): boolean => {
-      // One query at a time: the client sees its end before it sends the next Attach.
+      // A bulk stream carries one query at a time, so an Attach before the previous query's end is
+      // a protocol violation.
       if (wireVersion !== QUERY_WIRE_VERSION || sender?.ended === false) return false
       const session = this.#sessions.get(Buffer.from(token).toString('hex'))
       sender = new BulkSender(this.#context, stream, writer, id, credit)
       if (session?.attach(id, sender) === true) this.#context.counters.bulkTransfers++
       else {
-        // The query may have ended meanwhile. The session's stream has reported that to the client.
+        // The query may have ended meanwhile. The client learns of that on the session's own
+        // stream.
         this.#context.counters.bulkRefused++
         sender.release()
       }
@@ -361,12 +364,15 @@ function tooManyClients(clients: number): MeshError {
   )
 }
 
-/** The session closes after this time. The client's next stream may then find a free slot. */
+/**
+ * A session refused for too many clients is closed after this time, so that the client can
+ * reconnect and may find a free slot.
+ */
 const REFUSED_SESSION_MS = 1_000
 
 /**
- * Serves a client above the connection limit with a session that refuses every request with the
- * reason. A closed connection would look like a node that is gone.
+ * Handles a client that exceeds the connection limit, by answering each of its requests with the
+ * error `reason`. Simply closing the connection would make the node look dead.
  */
 function refuseSession(
   { clock, counters, log }: ServerContext,

@@ -1,4 +1,4 @@
-/** A multiplexed stream at the server, with its running queries by id. */
+/** The server side of one multiplexed query stream, which tracks its running queries by id. */
 import { MeshError } from '../../base/errors.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import type { ByteStream, StreamRemote } from '../../base/streams/streams.ts'
@@ -44,11 +44,12 @@ export class ServerSession implements QueryHost {
       this.#queries
         .get(frame.cancel.id)
         ?.stop(new MeshError('ERR_QUERY_CANCELLED', 'the caller cancelled the query'))
-    // Ignore a second Hello, and frames of later versions.
+    // Ignore a second Hello and unknown frames from newer versions. Only Attach is a violation
+    // here.
     return frame.attach === undefined
   }
 
-  /** Attaches a bulk stream. Returns false if no such query waits for one. */
+  /** Attaches a bulk stream to the query `id`. Returns false if that query does not need one. */
   attach(id: number, sender: BulkSender): boolean {
     return this.#queries.get(id)?.attach(sender) ?? false
   }
@@ -76,7 +77,7 @@ export class ServerSession implements QueryHost {
     }
   }
 
-  /** Stops all queries. Each promise resolves when a query has its answer. */
+  /** Stops all queries. Returns one promise per query, which resolves once its outcome is known. */
   stopAll(error: MeshError): Array<Promise<void>> {
     return this.#queries.values().map((query) => {
       query.stop(error)
@@ -96,7 +97,8 @@ export class ServerSession implements QueryHost {
   }
 
   /**
-   * Sends a frame. If the client does not read, pauses its requests, and later aborts the stream.
+   * Sends a frame. If the client is not reading, stops reading its requests, and aborts the stream
+   * after `stallMs`.
    */
   send(frame: Uint8Array): void {
     this.#writer.push(frame)
@@ -118,7 +120,7 @@ export class ServerSession implements QueryHost {
 
   sendAnswer(frame: Uint8Array): void {
     if (this.#closed) return
-    // With other queries in flight, wait briefly: another response may share the send.
+    // If other queries are in flight, delay the write briefly, so that several responses share it.
     this.#writer.isPatient = this.#queries.size > 1
     this.send(frame)
     if (!this.#writer.isPatient) this.#writer.flush()
@@ -133,7 +135,8 @@ export class ServerSession implements QueryHost {
     let nextMs = Infinity
     for (const query of this.#queries.values()) {
       if (query.nextDueMs <= nowMs) query.handleDue(nowMs)
-      // A query that has just ended only causes one early call.
+      // This may include a query that has just ended, which is harmless: the alarm only fires early
+      // once.
       nextMs = Math.min(nextMs, Math.max(query.nextDueMs, nowMs + 1))
     }
     return nextMs === Infinity ? null : nextMs
@@ -158,7 +161,9 @@ export class ServerSession implements QueryHost {
     return true
   }
 
-  /** Returns true: the stream goes on with its other queries. */
+  /**
+   * Sends an error for one request. Returns true, because the stream stays open for other queries.
+   */
   #refuse(id: number, refusal: MeshError): boolean {
     this.context.counters.requestsRefused++
     this.send(encodeFailure(id, refusal, false))
@@ -166,7 +171,7 @@ export class ServerSession implements QueryHost {
   }
 
   #refusal({ transaction }: QueryRequest, frameBytes: number): MeshError | null {
-    // Open transactions may go on during the drain, like running queries.
+    // During a shutdown, still accept the steps of transactions that are already open.
     const isInside = transaction !== undefined && transaction.step !== 'begin'
     if (this.context.isDraining() && !isInside) return shutDown()
     if (this.#queries.size >= this.context.inFlightPerStreamMax) {
