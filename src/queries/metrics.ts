@@ -1,4 +1,4 @@
-/** Prometheus metrics that are updated whenever a query ends. */
+/** Metrics that count queries as they end. */
 import type { Registry } from 'prom-client'
 import {
   type Metrics,
