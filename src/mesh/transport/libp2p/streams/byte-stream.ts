@@ -1,15 +1,14 @@
 /**
- * Adapts a libp2p stream to our `ByteStream` interface. It works around four quirks of libp2p 3:
+ * A libp2p stream as a `ByteStream`. Four traits of libp2p 3 streams shape this file:
  *
- * 1. A `pause()` from a handler that runs inside `resume()` is lost, because `resume()` grants more
- *    window after the handler returns. So bytes delivered by `resume()` are queued, and `#flow`
- *    pauses afterwards.
- * 2. A `pause()` before the first frame overwrites the state that must still send SYN or ACK. So
- *    the stream is paused only after bytes have arrived that no reader wants yet.
- * 3. `onDrain()` works only once per stream, and the `drain` event fires before the write queue is
- *    sent. So the queue is checked one microtask after the event.
- * 4. A lost connection also fires `close` without an error. So a close counts as clean only if both
- *    sides have ended the stream.
+ * 1. `pause()` called while `resume()` delivers is lost, because `resume()` grants window after the
+ *    handler returns. So bytes delivered by `resume()` are queued, and `#flow` pauses afterwards.
+ * 2. `pause()` before the first frame overwrites the state that must still carry SYN or ACK. So the
+ *    transport is paused only when bytes have arrived that nobody wants yet.
+ * 3. `onDrain()` works once per stream, and the `drain` event fires before the queue is sent. So
+ *    the queue is checked one microtask after the event.
+ * 4. A lost connection also causes `close` without an error. So a close is clean only when both
+ *    sides were seen to end.
  */
 import type { Stream } from '@libp2p/interface'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
