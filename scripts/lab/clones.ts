@@ -40,9 +40,13 @@ async function startClones(mesh: TestMesh): Promise<string[]> {
     return nodes
   }
 
+  const founder = await start('primary')
+  await founder.ready()
+  await founder.json(['db:create', 'shop'])
+  await founder.json(['db:query', 'shop', 'CREATE TABLE orders (id int)'])
+  founder.child.kill('SIGTERM')
+  await founder.exited
   const first = await startAll()
-  await first[0]?.json(['db:create', 'shop'])
-  await first[0]?.json(['db:query', 'shop', 'CREATE TABLE orders (id int)'])
   await until('the follower', async () =>
     (await first[1]?.status())?.databases.some(({ name, ready }) => name === 'shop' && ready),
   )

@@ -143,7 +143,7 @@ describe('commands that pages show', () => {
 
 /** Flags of npm's scripts and of other programs. */
 const ofOthers =
-  /`[^`\n]*(?:npm run|docker run|curl|etcd )[^`\n]*`|`-- [^`\n]*`|^(?:curl|npx|npm|useradd|systemctl) .*$/gm
+  /`[^`\n]*(?:npm run|docker run|curl|etcd )[^`\n]*`|`-- [^`\n]*`|^(?:curl|npx|npm|psql|useradd|systemctl) .*$/gm
 
 describe('flags that guides show', () => {
   it.each(guides)('%s', async (guide) => {

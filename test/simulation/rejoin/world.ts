@@ -203,7 +203,9 @@ export class Process {
     this.#do(machine.restore(this.#nowMs, saved))
     this.#do(machine.becomeAlive(this.#nowMs))
     for (const { signed } of saved) {
-      const held = machine.member(signed.record.peerId)?.signed.record
+      const member = machine.member(signed.record.peerId)
+      // A member that was removed meanwhile stays removed, with the record that the remover had.
+      const held = member?.removedBy === null ? member.signed.record : undefined
       if (held !== undefined && held.incarnation < signed.record.incarnation)
         this.world.faults.push(`${folder.peerId} has dropped its newer record of ${held.peerId}`)
     }

@@ -82,6 +82,12 @@ export class TableMerge {
     const { table, selfId, deadlines } = this.#deps.shared
     const { peerId, incarnation } = signed.record
     const held = table.get(peerId)
+    // A peer that has just woken up may still list an earlier run of the member as alive.
+    if (held?.removedBy === null && !isAway(held) && held.incarnation < incarnation) {
+      this.#deps.beliefs.applyRecord(nowMs, signed, selfId)
+      if (savedLeave) this.#deps.beliefs.applyLeft(nowMs, savedLeave)
+      return
+    }
     // A peer that was away for longer may have supplied an older leave or failure.
     const isOutdated =
       held !== undefined && isAway(held) && held.signed.record.incarnation < incarnation
