@@ -1,6 +1,6 @@
 /**
- * Runs docs/guides/mesh.md in an empty folder, and holds its output and its numbers to the product.
- * A block that shows output only reads, so it is repeated until that output comes, as a reader
+ * Runs docs/guides/mesh.md at the README's two nodes, and holds its output and its numbers to the
+ * product. A block that shows output only reads, so it is repeated until that output comes, as a reader
  * would wait for it. Ports become free ones, and drills pin all loads, so that the machine decides
  * no route.
  */
@@ -19,14 +19,13 @@ import { HIGH_SHARE } from '../../src/mesh/membership/core/detection/watch.ts'
 import { EVIDENCE_REASONS } from '../../src/mesh/membership/core/members/event-reasons.ts'
 import { parseMembershipOptions } from '../../src/mesh/membership/core/options.ts'
 import { expectOnlyWarnings, OF_A_KILLED_NODE } from '../support/expected-warnings.ts'
-import { freePort } from '../support/processes/free-port.ts'
 import {
   type GuideBlock,
   guideBlocks,
-  GuideShell,
   missingLines,
 } from '../support/processes/guide-shell.ts'
 import type { CommandResult } from '../support/processes/nodes.ts'
+import { killNodesIn, runWithPid, startAsInReadme } from '../support/processes/readme-start.ts'
 
 expectOnlyWarnings(...OF_A_KILLED_NODE, /^this node is on probation/)
 
@@ -34,7 +33,6 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 const page = 'docs/guides/mesh.md'
 const text = (await readFile(join(root, page), 'utf8')).replaceAll(/\s+/g, ' ')
 const blocks = await guideBlocks(page)
-const names = ['one', 'two', 'three']
 /** Longer than the longest probation. */
 const WAIT_MS = 90_000
 const IDLE = 'drill --cpu 20 --memory 20 --for 1h'
@@ -42,6 +40,7 @@ const IDLE = 'drill --cpu 20 --memory 20 --for 1h'
 /** Parts of a line that differ from run to run. */
 const alike = new RegExp(
   [
+    /(?<=through seed ).*/,
     /12D3KooW\w+/,
     // Either peer may be the nearer, and either may be listed first.
     /(?<=Forwarded to )\w+/,
@@ -68,32 +67,19 @@ const asShown = (result: CommandResult): CommandResult => ({
 const ran: Array<{ readonly block: GuideBlock; readonly result: CommandResult }> = []
 let folder: string
 
-const pidOf = (name: string): Promise<number | null> =>
-  readFile(join(folder, name, 'node.json'), 'utf8').then(
-    (file) => (JSON.parse(file) as { pid: number }).pid,
-    () => null,
-  )
-
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'reedbase-mesh-guide-'))
-  const ports = [await freePort(), await freePort(), await freePort()]
-  const shell = await GuideShell.create({
-    folder,
-    replacements: [
-      ...ports.map((port, index) => [`.1:${7400 + index}`, `.1:${port}`] as const),
-      ['/tcp/7400', `/tcp/${ports[0]}`],
-      ['--background', '--background --http-listen off --postgres-listen off'],
-      ['rdb start ./sales', 'rdb start ./sales --latency-threshold 1m'],
-      ['drill --end', IDLE],
-      ['<checkout>', `'${root}'`],
-      ['npx node', `'${process.execPath}'`],
-    ],
-  })
+  const shell = await startAsInReadme(folder, [
+    ['drill --end', IDLE],
+    ['<checkout>', `'${root}'`],
+    ['npx node', `'${process.execPath}'`],
+  ])
+  for (const name of ['one', 'two']) await shell.run(`rdb ${IDLE} --node ${name}`)
+  const [address = 'none'] = /\/tcp\/\d+/.exec((await shell.run('rdb status')).stdout) ?? []
   for (const block of blocks) {
-    const victim = /<process of (\w+)>/.exec(block.script)?.[1]
-    const script = block.script.replace(/<process of \w+>/, String(await pidOf(victim ?? '')))
+    const script = block.script.replace('/tcp/7400', address)
     const endMs = performance.now() + WAIT_MS
-    let result = asShown(await shell.run(script))
+    let result = asShown(await runWithPid(shell, script))
     const isMissing = (): boolean => missingLines(block.shown ?? '', result, alike).length > 0
     while (isMissing() && performance.now() < endMs) {
       await sleep(1_000)
@@ -109,16 +95,8 @@ beforeAll(async () => {
 
 afterAll(async () => {
   // Where a block failed before the one that ends them.
-  if (ran.length < blocks.length)
-    for (const name of names) {
-      const pid = await pidOf(name)
-      try {
-        if (pid !== null) process.kill(pid, 'SIGKILL')
-      } catch {
-        // The page has killed it already.
-      }
-    }
-  await rm(folder, { recursive: true, force: true })
+  await killNodesIn(folder)
+  await rm(folder, { recursive: true, force: true, maxRetries: 10 })
 })
 
 describe(page, () => {
@@ -139,7 +117,7 @@ describe(page, () => {
     expect(
       await readFile(join(root, 'src/queries/routing/overload-consequence.ts'), 'utf8'),
     ).toContain(`'${alone}'`)
-    expect(await readFile(join(folder, 'one/node.log'), 'utf8')).toContain('three left the mesh')
+    expect(await readFile(join(folder, '.reedbase/node.log'), 'utf8')).toContain('three left the mesh')
   })
 
   it('its numbers are the defaults', () => {

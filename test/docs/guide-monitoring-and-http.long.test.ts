@@ -21,12 +21,11 @@ import { expectOnlyWarnings } from '../support/expected-warnings.ts'
 
 expectOnlyWarnings()
 
-const pages = ['administrator', 'monitoring', 'http-api', 'sql', 'user'] as const
+const pages = ['administrator', 'monitoring', 'http-api', 'sql'] as const
 
 /** Other tests run the rest of these pages. */
 const onlySection: Readonly<Record<string, string>> = {
   administrator: 'Settings for all nodes',
-  user: 'Interactive commands',
 }
 
 /** The beginning of a block, and why it does not run here. */

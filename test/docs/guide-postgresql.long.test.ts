@@ -85,7 +85,7 @@ describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
   })
 
   it('its commands do what they are shown to do', () => {
-    expect(start).toMatch(/^rdb start --name db1 --db 'users=postgres:\/\//)
+    expect(start).toMatch(/^rdb start --name db1 --listen \S+ --db 'users=postgres:\/\//)
     expect(results.size).toBeGreaterThan(3)
     for (const [line, { code, stderr }] of results)
       expect([line, code, stderr], line).toEqual([line, 0, expect.any(String)])
@@ -159,7 +159,7 @@ describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
   })
 
   it("a node that joins has the load of a listed server's host", async () => {
-    expect(startJoined.replace(' --seed pg1:7400', '')).toBe(startListing)
+    expect(startJoined.replace(' --listen 0.0.0.0:7400 --seed pg1:7400', '')).toBe(startListing)
     const database = (/--db '(\S+)'/.exec(startJoined)?.[1] ?? '')
       .replace('pg1,pg2,pg3', `127.0.0.1:${server.port}`)
       .replace('/etc/reedbase/pgpass', join(mesh.folder, 'pgpass'))

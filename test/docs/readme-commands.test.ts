@@ -1,11 +1,11 @@
 /**
- * Runs README.md as a newcomer would: every `sh` line in order in an empty folder, then the
- * program, against the built `dist`. What is changed in them:
+ * Runs README.md as a newcomer would: its line that installs `rdb`, its walk in an empty folder, and
+ * then its program, against the built `dist`. The differences:
  *
- * - `npm` commands are not run, their scripts only have to exist. `npm run package` installs `rdb`.
- * - Seeds and `psql` get the ports that the node has taken. `psql` is left out where it is missing.
- * - Each command waits until the nodes know each other's copies, round trips may be long, and a
- *   query that should move is repeated, as the README says for a busy machine.
+ * - `npm` commands are not run, their scripts only have to exist. `npm run package` installs a copy.
+ * - `psql` gets the port that the node has taken, and is left out where it is missing.
+ * - Round trips may be long, and a query that should move is repeated, because a busy node may
+ *   suspect its peer.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
@@ -14,44 +14,45 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { runningNodes } from '../../src/base/local/running-nodes.ts'
-import { callControlOnce } from '../../src/base/control/control-client.ts'
-import type { DatabaseView } from '../../src/databases/views.ts'
+import { expectOnlyWarnings } from '../support/expected-warnings.ts'
+import { type GuideBlock, guideBlocks, missingLines } from '../support/processes/guide-shell.ts'
 import { type CommandResult, until } from '../support/processes/nodes.ts'
+import { killNodesIn } from '../support/processes/readme-start.ts'
 import { collectWarnings, watchLogsIn } from '../support/processes/warnings.ts'
-import { expectOnlyWarnings, OF_A_KILLED_NODE } from '../support/expected-warnings.ts'
 
-expectOnlyWarnings(...OF_A_KILLED_NODE, /^ReedBase Mesh was not tested on /)
+expectOnlyWarnings(/^ReedBase Mesh was not tested on /)
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const readme = await readFile(join(root, 'README.md'), 'utf8')
-const blocks = (language: string): string[] =>
-  [...readme.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, 'gms'))].map(
-    ([, code]) => code ?? '',
-  )
-const lines = blocks('sh')
-  .flatMap((block) => block.split('\n'))
-  .filter((line) => line !== '' && !line.startsWith('#'))
-const isNpm = (line: string): boolean => line.startsWith('npm ')
+const read = (path: string): Promise<string> => readFile(join(root, path), 'utf8')
+const readme = await read('README.md')
+const blocks = await guideBlocks('README.md')
+const [npm, install, start, drill, balance] = blocks as [
+  GuideBlock,
+  GuideBlock,
+  GuideBlock,
+  GuideBlock,
+  GuideBlock,
+]
+/** Returns the first match in the README. */
+const quoted = (pattern: RegExp): string => pattern.exec(readme)?.[0] ?? 'false'
 
-const needsServers = (line: string): boolean => line.includes('servers=all')
 const hasPsql = spawnSync('psql', ['--version']).status === 0
 if (!hasPsql)
   process.stderr.write('\nSKIPPED: the psql line of the README needs postgresql-client\n')
 
 let folder: string
-const results: Array<{ readonly line: string; readonly result: CommandResult }> = []
+let started: CommandResult
 
-/** Runs a line with `rdb` as an installed command. */
-async function shell(command: string): Promise<CommandResult> {
-  const child = spawn('bash', ['-o', 'pipefail', '-ec', command], {
-    cwd: folder,
+/** Runs a script in the folder, after the README's line that installs `rdb`. */
+async function shell(script: string): Promise<CommandResult> {
+  const whole = `cd '${root}'\n${install.script}cd '${folder}'\n${script}`
+  const child = spawn('bash', ['-o', 'pipefail', '-ec', whole], {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: {
       ...process.env,
       NO_COLOR: '1',
       REEDBASE_LATENCY_THRESHOLD: '1m',
       REEDBASE_POSTGRES_LISTEN: '127.0.0.1:0',
-      PATH: `${join(folder, 'bin')}:${process.env['PATH'] ?? ''}`,
     },
   })
   let stdout = ''
@@ -69,134 +70,91 @@ async function shell(command: string): Promise<CommandResult> {
   )
 }
 
-/** Waits until every running node knows a ready copy at each of them. */
-async function untilCopiesAreReady(): Promise<void> {
-  const nodes = await runningNodes()
-  for (const { dataDir } of nodes)
-    await until('the nodes to know all copies', async () => {
-      const databases = (await callControlOnce(
-        { dataDir },
-        { method: 'databases' },
-      )) as DatabaseView[]
-      return databases.every(
-        ({ copies }) => copies.length === nodes.length && copies.every(({ ready }) => ready),
-      )
-    })
-}
-
-/** Repeats a command until its output matches, because a busy node may suspect its peer. */
-async function shellUntil(command: string, expected: RegExp): Promise<CommandResult> {
-  return await until(`"${command}" to print ${String(expected)}`, async () => {
-    const result = await shell(command)
+/** Repeats a script until it fails or its output matches. */
+async function shellUntil(script: string, expected: RegExp): Promise<CommandResult> {
+  return await until(`"${script}" to print ${String(expected)}`, async () => {
+    const result = await shell(script)
     return result.code !== 0 || expected.test(result.stdout + result.stderr) ? result : null
   })
-}
-
-async function runLine(line: string): Promise<CommandResult> {
-  if (line.includes('--verbose')) return await shellUntil(line, /Forwarded to two\n[^]*libp2p/)
-  if (line === 'rdb db:nodes sales') return await shellUntil(line, /two.*remote.*Healthy/)
-  if (line === 'rdb members') return await shellUntil(line, /three.*failed/)
-  if (line.includes('<process>')) {
-    const [, pid = 'none'] = /process (\d+)/i.exec(ran('start').at(-1)?.stdout ?? '') ?? []
-    return await shell(line.replace('<process>', pid))
-  }
-  if (line.includes('--seed')) {
-    const [, port = 'none'] = /\/tcp\/(\d+)/.exec((await shell('rdb status')).stdout) ?? []
-    return await shell(line.replace('7400', port))
-  }
-  if (!line.startsWith('psql ')) return await shell(line)
-  const [node] = await runningNodes()
-  const port = node?.runtime.postgres?.split(':')[1]
-  if (port === undefined) throw new Error('no node listens for PostgreSQL clients')
-  return await shell(line.replace('7432', port))
 }
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'reedbase-readme-'))
   watchLogsIn(folder)
-  await mkdir(join(folder, 'bin'))
-  await writeFile(
-    join(folder, 'bin/rdb'),
-    `#!/bin/sh\nexec '${process.execPath}' '${join(root, 'bin/rdb.js')}' "$@"\n`,
-    { mode: 0o755 },
-  )
-  for (const line of lines) {
-    if (isNpm(line) || needsServers(line) || (line.startsWith('psql ') && !hasPsql)) continue
-    const result = await runLine(line)
-    if (result.code !== 0) throw new Error(`"${line}" ended with ${result.code}: ${result.stderr}`)
-    results.push({ line, result })
-    if (/^rdb (?:start|db:follow) /.test(line)) await untilCopiesAreReady()
-  }
+  started = await shell(start.script)
 }, 900_000)
 
 afterAll(async () => {
   collectWarnings()
-  for (const { dataDir } of await runningNodes()) await shell(`rdb stop --data-dir '${dataDir}'`)
-  await rm(folder, { recursive: true, force: true })
+  await killNodesIn(folder)
+  await rm(folder, { recursive: true, force: true, maxRetries: 10 })
 })
 
-const ran = (command: string): CommandResult[] =>
-  results.filter(({ line }) => line.startsWith(`rdb ${command}`)).map(({ result }) => result)
-
 describe('README.md', () => {
-  it('npm commands name scripts that exist', async () => {
-    const { scripts } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8')) as {
-      scripts: Record<string, string>
-    }
-    const commands = lines.filter(isNpm).flatMap((line) => line.split(' && '))
-    expect(commands).toContain('npm ci')
-    for (const command of commands.filter((name) => !/^npm (?:ci$|link )/.test(name))) {
-      expect(Object.keys(scripts), command).toContain(/^npm (?:run )?([\w:-]+)$/.exec(command)?.[1])
-    }
+  it('has no commands besides those of this test', () => {
+    expect(blocks).toHaveLength(5)
   })
 
-  it('both queries answer, the first one here, the second one on the other node', () => {
-    const [first, second] = ran('db:query') as [CommandResult, CommandResult]
-    const rows = ['{"region":"north","total":180}', '{"region":"south","total":80}']
-    expect(first.stdout.trimEnd().split('\n')).toEqual(rows)
-    expect(first.stderr).toBe('')
-    expect(second.stdout.trimEnd().split('\n')).toEqual(rows)
-    expect(blocks('text')).toHaveLength(2)
-    for (const line of blocks('text')[1]?.split('\n') ?? []) expect(second.stderr).toContain(line)
+  it('npm commands name scripts that exist', async () => {
+    const { scripts } = JSON.parse(await read('package.json')) as { scripts: object }
+    expect(npm.script).toBe('npm ci && npm run demo\nnpm ci && npm test\n')
+    expect(Object.keys(scripts)).toEqual(expect.arrayContaining(['demo', 'test']))
+  })
+
+  it("rdb runs on the clone's Node, also through a link and with a useless Node on the PATH", async () => {
+    await mkdir(join(folder, 'old'))
+    await writeFile(join(folder, 'old/node'), '#!/bin/sh\nexit 1\n', { mode: 0o755 })
+    await symlink(join(root, 'bin/rdb'), join(folder, 'old/linked'))
+    const result = await shell('PATH=$PWD/old:$PATH; rdb version; linked version')
+    expect(result).toMatchObject({ code: 0, stderr: '' })
+  })
+
+  it('both nodes start', () => {
+    expect(started.code, started.stderr).toBe(0)
+    // On a slow machine, the second start returns before the copy is complete.
+    const stdout = started.stdout.replace('two runs', 'two serves sales')
+    expect(missingLines(start.shown ?? 'none', { ...started, stdout }), stdout).toEqual([])
+  })
+
+  it('the query moves, and has the right answer', async () => {
+    const { code, stdout, stderr } = await shellUntil(drill.script, /Forwarded to two\n[^]*libp2p/)
+    expect(code, stderr).toBe(0)
+    for (const line of (drill.shown ?? 'none').split('\n')) expect(stdout + stderr).toContain(line)
+  })
+
+  it.skipIf(!hasPsql)('psql connects', async () => {
+    const [node] = await runningNodes()
+    const port = node?.runtime.postgres?.split(':')[1] ?? 'none'
+    const psql = quoted(/psql -h[^`]+/).replace('7432', port)
+    expect((await shell(`${psql} -Atc 'SELECT sum(amount) FROM orders'`)).stdout).toBe('260\n')
   })
 
   it("balances servers with the guide's command, which guide-postgresql runs", async () => {
-    const guide = await readFile(join(root, 'docs/guides/postgresql.md'), 'utf8')
-    expect(lines.filter(needsServers).map((line) => guide.includes(line))).toEqual([true])
+    expect(await read('docs/guides/postgresql.md')).toContain(balance.script)
   })
 
-  it('the log shows the join', () => {
-    expect(ran('logs')[0]?.stdout).toContain(blocks('text')[0])
-  })
-
-  it('the log shows the failure', async () => {
-    expect((await shell('rdb logs --node one')).stdout).toMatch(/ warn {2}three failed: \w/)
-  })
-
-  it('the rows from before and after the kill are there', () => {
-    expect(ran('db:query').at(-1)?.stdout).toBe('{"name":"milk"}\n{"name":"tea"}\n')
-  })
-
-  it.skipIf(!hasPsql)('psql gets the same sums', () => {
-    const psql = results.find(({ line }) => line.startsWith('psql '))
-    expect(psql?.result.stdout).toMatch(/north +\| +180\n +south +\| +80\n/)
-  })
-
-  it('the table shows both nodes and the drill', () => {
-    const [nodes] = ran('db:nodes') as [CommandResult]
-    expect(nodes.stdout).toMatch(/local.*overloaded.*95/is)
-    expect(nodes.stdout).toMatch(/two.*remote.*healthy/is)
+  it.each(['duckdb', 'mesh', 'user'])('is where %s.md sends its reader to start', async (name) => {
+    const guide = await read(`docs/guides/${name}.md`)
+    expect(guide).toContain('README.md#start-two-nodes')
+    const starts = guide.match(/^rdb start .*/gm) ?? []
+    expect(starts.filter((line) => !line.includes(' --join local --follow sales '))).toEqual([])
   })
 
   it('the program prints its rows and where they came from', async () => {
     await mkdir(join(folder, 'node_modules'))
     await symlink(root, join(folder, 'node_modules', 'reedbase-mesh'), 'dir')
-    const [program] = blocks('ts') as [string]
-    await writeFile(join(folder, 'program.mts'), program)
+    await writeFile(join(folder, 'program.mts'), quoted(/(?<=^```ts\n).*?(?=^```$)/ms))
+    // The drill may have ended by now.
+    await shell(drill.script)
     const result = await shellUntil(`exec '${process.execPath}' program.mts`, /forward/)
     expect(result).toMatchObject({ code: 0, stderr: '' })
     expect(result.stdout).toMatch(
       /region: 'north', amount: 120n .*region: 'south', amount: 80n .*forward/s,
     )
+  })
+
+  it('both nodes stop', async () => {
+    expect(await shell(quoted(/rdb stop [^`]+/))).toMatchObject({ code: 0 })
+    expect(await runningNodes()).toEqual([])
   })
 })

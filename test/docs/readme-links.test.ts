@@ -65,9 +65,10 @@ describe('installation', () => {
     expect(byName).toEqual([])
   })
 
-  it('of an upgrade is that of the README', async () => {
-    const [first] = await globalInstalls('README.md')
-    expect(await globalInstalls('docs/UPGRADING.md')).toEqual([first])
+  it('of an upgrade is that of the README, in any prefix', async () => {
+    const withoutPrefix = (line: string): string => line.replace(/ --prefix \S+/, '')
+    const [first] = (await globalInstalls('README.md')).map(withoutPrefix)
+    expect((await globalInstalls('docs/UPGRADING.md')).map(withoutPrefix)).toEqual([first])
   })
 })
 
