@@ -19,11 +19,7 @@ import { HIGH_SHARE } from '../../src/mesh/membership/core/detection/watch.ts'
 import { EVIDENCE_REASONS } from '../../src/mesh/membership/core/members/event-reasons.ts'
 import { parseMembershipOptions } from '../../src/mesh/membership/core/options.ts'
 import { expectOnlyWarnings, OF_A_KILLED_NODE } from '../support/expected-warnings.ts'
-import {
-  type GuideBlock,
-  guideBlocks,
-  missingLines,
-} from '../support/processes/guide-shell.ts'
+import { type GuideBlock, guideBlocks, missingLines } from '../support/processes/guide-shell.ts'
 import type { CommandResult } from '../support/processes/nodes.ts'
 import { killNodesIn, runWithPid, startAsInReadme } from '../support/processes/readme-start.ts'
 
@@ -117,7 +113,9 @@ describe(page, () => {
     expect(
       await readFile(join(root, 'src/queries/routing/overload-consequence.ts'), 'utf8'),
     ).toContain(`'${alone}'`)
-    expect(await readFile(join(folder, '.reedbase/node.log'), 'utf8')).toContain('three left the mesh')
+    expect(await readFile(join(folder, '.reedbase/node.log'), 'utf8')).toContain(
+      'three left the mesh',
+    )
   })
 
   it('its numbers are the defaults', () => {

@@ -6,11 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import {
-  type GuideBlock,
-  guideBlocks,
-  missingLines,
-} from '../support/processes/guide-shell.ts'
+import { type GuideBlock, guideBlocks, missingLines } from '../support/processes/guide-shell.ts'
 import { type CommandResult, until } from '../support/processes/nodes.ts'
 import { killNodesIn, startAsInReadme } from '../support/processes/readme-start.ts'
 import { expectOnlyWarnings } from '../support/expected-warnings.ts'
