@@ -23,14 +23,13 @@ export async function startAsInReadme(
   return shell
 }
 
-/** Runs a script in which `<PID of NAME>` stands for the PID that `rdb status` shows. */
+/** Runs a script in which `<PID of NAME>` stands for the PID of that node. */
 export async function runWithPid(shell: GuideShell, script: string): Promise<CommandResult> {
   const [placeholder, name] = /<PID of (\w+)>/.exec(script) ?? []
   if (placeholder === undefined) return await shell.run(script)
-  const { stdout } = await shell.run(`rdb status --node ${name}`)
-  const [, pid] = /(?:process|PID):? +(\d+)/i.exec(stdout) ?? []
-  if (pid === undefined) throw new Error(`rdb status shows no PID: ${stdout}`)
-  return await shell.run(script.replace(placeholder, pid))
+  const node = (await runningNodes()).find(({ runtime }) => runtime.name === name)
+  if (node === undefined) throw new Error(`no node ${name} runs`)
+  return await shell.run(script.replace(placeholder, String(node.runtime.pid)))
 }
 
 /** Kills the nodes that this test file has started in the folder. */
