@@ -1,8 +1,8 @@
 /**
  * Runs docs/guides/mesh.md at the README's two nodes, and holds its output and its numbers to the
- * product. A block that shows output only reads, so it is repeated until that output comes, as a reader
- * would wait for it. Ports become free ones, and drills pin all loads, so that the machine decides
- * no route.
+ * product. A block that shows output only reads, so it is repeated until that output comes, as a
+ * reader would wait for it. Ports become free ones, and drills pin all loads, so that the machine
+ * decides no route.
  */
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,8 +1,8 @@
 /**
- * Runs README.md as a newcomer would: its line that installs `rdb`, its walk in an empty folder, and
- * then its program, against the built `dist`. The differences:
+ * Runs README.md as a newcomer would: its line that installs `rdb`, its walk in an empty folder,
+ * and then its program, against the built `dist`. The differences:
  *
- * - `npm` commands are not run, their scripts only have to exist. `npm run package` installs a copy.
+ * - `npm` commands are not run, their scripts only have to exist. `npm run package` installs.
  * - `psql` gets the port that the node has taken, and is left out where it is missing.
  * - Round trips may be long, and a query that should move is repeated, because a busy node may
  *   suspect its peer.
