@@ -24,7 +24,7 @@ export interface HostMemory {
   readonly availableBytes: number
 }
 
-/** Default: this system. */
+/** Replacements for the system's memory sources, for tests. Each defaults to the real system. */
 export interface HostMemorySources {
   readonly procRoot?: string
   readonly platform?: NodeJS.Platform
@@ -42,7 +42,8 @@ export function hostMemoryReader({
   log = silentLog,
 }: HostMemorySources = {}): () => HostMemory | Promise<HostMemory> {
   const meminfo = platform === 'linux' ? readPseudoFile(join(procRoot, 'meminfo')) : null
-  // Without this file, systeminformation would count the file cache as used memory.
+  // Use systeminformation only if /proc/meminfo is readable. Otherwise it would count the file
+  // cache as used memory.
   if (/^MemTotal:\s+[1-9].*^Mem(Free|Available):\s+\d/ms.test(meminfo ?? ''))
     return linuxReader(nowMs)
   let macUsedBytes: number | null = null
@@ -74,8 +75,9 @@ export function hostMemoryReader({
 }
 
 /**
- * systeminformation reads on the thread pool, which a busy program may fill. Only the first call
- * waits for it. Later calls return the previous reading, so that the CPU is still reported on time.
+ * Returns a function that reads memory usage on Linux. systeminformation reads on the thread pool,
+ * which a busy program may fill. So only the first call waits for the result. Later calls return
+ * the previous reading at once, so that they do not delay the report of CPU usage.
  *
  * A reading opens five files and costs over 1 ms of CPU. So a new one starts only when the last is
  * old, or when the much cheaper `freemem()` shows a change.

@@ -19,7 +19,7 @@ export interface Libp2pByteStreamDeps {
   readonly stream: Stream
   readonly remotePeerId: string
   readonly clock: Clock
-  /** See `MeshLimits.halfOpenMs`. */
+  /** Idle time after which the stream is closed, once its remote side has ended. */
   readonly halfOpenMs: number
   readonly onReset: () => void
 }
@@ -29,7 +29,7 @@ export class Libp2pByteStream implements ByteStream {
   readonly isAlone = false
   readonly #deps: Libp2pByteStreamDeps
   readonly #stream: Stream
-  /** Bytes that arrived and are not delivered; at most the transport's read buffer. */
+  /** Received bytes that are not yet passed to the reader; limited by libp2p's read buffer. */
   #queue: Uint8Array[] = []
   #bytesHandler: ((bytes: Uint8Array) => void) | null = null
   #closeHandler: ((error: Error | null) => void) | null = null
@@ -83,14 +83,17 @@ export class Libp2pByteStream implements ByteStream {
     if (stream.status !== 'open' && stream.status !== 'closing') this.#handleClose(null)
   }
 
-  /** Queues the bytes by reference, so they must not change. 8 MiB unsent break the stream. */
+  /**
+   * Sends bytes without copying them, so the caller must not modify them afterwards. The stream
+   * fails if more than 8 MiB are waiting to be sent.
+   */
   send(bytes: Uint8Array): boolean {
     if (this.#closed !== null || this.#localEnding) return false
     this.#sentSinceTimer = true
     try {
       return this.#stream.send(bytes)
     } catch (reason) {
-      // libp2p throws on a stream that is going down; the sender learns of it through `onClose`.
+      // libp2p throws if the stream is closing. Abort it, so that `onClose` reports the error.
       this.abort(toError(reason))
       return false
     }
@@ -128,7 +131,7 @@ export class Libp2pByteStream implements ByteStream {
     queueMicrotask(guarded(() => this.#settle()))
   }
 
-  /** Resolves when the end is queued or the stream is gone; `onClose` reports any error. */
+  /** Ends the local side of the stream. Never rejects: `onClose` reports any error. */
   async close(): Promise<void> {
     if (this.#closed !== null || this.#localEnding) return
     this.#localEnding = true
@@ -136,7 +139,7 @@ export class Libp2pByteStream implements ByteStream {
     try {
       await this.#stream.close()
     } catch (reason) {
-      // Mostly the reason of the close event, after which `abort` does nothing.
+      // Usually the close event has already reported this error, and then `abort` does nothing.
       this.abort(toError(reason))
     }
   }
@@ -144,7 +147,7 @@ export class Libp2pByteStream implements ByteStream {
   abort(error: Error): void {
     if (this.#closed !== null) return
     this.#stream.abort(error)
-    // libp2p reports an abort through the close event, unless the stream had ended before.
+    // libp2p fires no close event if the stream had already ended, so report the abort here too.
     this.#handleClose(error)
   }
 
@@ -157,7 +160,10 @@ export class Libp2pByteStream implements ByteStream {
     return this.#bytesHandler !== null && !this.#paused
   }
 
-  /** Delivers queued bytes while someone reads, then pauses or resumes the transport to match. */
+  /**
+   * Passes queued bytes to the reader unless it is paused. Then pauses the libp2p stream if bytes
+   * remain.
+   */
   #flow(): void {
     if (this.#flowing) return
     this.#flowing = true
@@ -179,8 +185,8 @@ export class Libp2pByteStream implements ByteStream {
     try {
       this.#stream.resume()
     } catch (reason) {
-      // The buffered bytes were delivered before the window update failed. Only an open stream
-      // needs that update.
+      // `resume()` delivered the buffered bytes, but failed to send its window update. That only
+      // matters if the stream is still open.
       if (this.#stream.status === 'open') this.abort(toError(reason))
     }
   }
@@ -208,7 +214,9 @@ export class Libp2pByteStream implements ByteStream {
     this.#settle()
   }
 
-  /** Reports the end of the remote side and the close, once each and after the last bytes. */
+  /**
+   * Calls the `onEnd` and `onClose` handlers when they are due: once each, after the last bytes.
+   */
   #settle(): void {
     const isUnread = this.#queue.length > 0 || this.#stream.readBufferLength > 0
     const error = this.#closed?.error ?? null
@@ -228,7 +236,10 @@ export class Libp2pByteStream implements ByteStream {
     }
   }
 
-  /** Ends a stream whose owner does not listen for the remote end, unless the owner still sends. */
+  /**
+   * Starts the timer that closes a half-open stream: the remote side has ended, and there is no
+   * `onEnd` handler to close the local side. The timer restarts while data is still being sent.
+   */
   #armHalfOpen(): void {
     this.#sentSinceTimer = false
     this.#halfOpenTimer = this.#deps.clock.setTimer(this.#deps.halfOpenMs, () => {
