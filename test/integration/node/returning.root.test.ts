@@ -261,3 +261,11 @@ it.skipIf(!canIsolate || !existsSync('/etc/fstab'))(
     )
   },
 )
+
+it.skipIf(!canIsolate)('a node announces the public address on which it listens', async () => {
+  // The address exists only inside the script's own network.
+  const script = `ip addr add 11.1.1.1/32 dev lo
+    rdb start --data-dir a --listen 11.1.1.1:7400 --insecure --background > /dev/null
+    cat a/node.json`
+  expect(await runIsolated(script)).toContain('/ip4/11.1.1.1/tcp/7400/p2p/')
+})

@@ -244,15 +244,14 @@ export class Mesh implements PeerStreams {
   }
 
   #announced(): string[] {
-    const { options, network } = this.#deps
-    const { announce = [], host } = options
+    const { announce = [], host } = this.#deps.options
     if (announce.length > 0)
       return announce.map((address) => address.replace(/\/tcp\/0(?=\/|$)/, `/tcp/${this.#port}`))
     const addresses = this.announcesEveryAddress
       ? announcedHosts(host, hostAddresses(), this.#preferredHost).map((one) =>
           tcpMultiaddr(one, this.#port),
         )
-      : network.getMultiaddrs()
+      : this.#listening
     return addresses.map((address) => address.toString())
   }
 
