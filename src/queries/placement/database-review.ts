@@ -216,8 +216,9 @@ export class DatabaseReview {
       leavesFor,
     })
     const roundMs = this.#awaitsUnsent(stay) ? UNSENT_MS : ROUND_MS
-    // Decisions that are not shared get a random lifetime, so that sessions do not all move at
-    // once.
+    // A decision to stay at a copy can be cached for all similar sessions (`isShared`). A decision
+    // for only one session expires after a random time, so that the sessions do not all reconsider
+    // their copy, and move to a different copy, at the same moment.
     const isShared = isCommon && outcome === 'stay' && isByChance !== true
     const forMs = isShared ? (isForQueue ? QUEUE_MOVE_MS : roundMs) : roundMs * (1 + Math.random())
     const isPatient =
