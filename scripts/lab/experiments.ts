@@ -28,6 +28,10 @@ const idleSettleMs = 30_000
 const calmMs = 100_000
 const pauseMs = 3000
 const stallMs = 2500
+/** Long enough for a failure, and short enough for the shortest probation. */
+const freezeMs = 15_000
+/** After this time a node has found a detour, and its pings on the cut link have become rare. */
+const linkCutMs = 60_000
 /** Time after a stall within which a suspicion that it caused has ended, either way. */
 const afterStallMs = 4000
 /** The cost of an idle node of 0.5.0 as multiples of Serf's, which hold for one size of mesh. */
@@ -422,6 +426,34 @@ const heal: Experiment = async (fleet, { seconds, progress }) => {
   ]
 }
 
+/** Causes the faults whose log lines are hardest to get right. The fleet's judge checks them. */
+const events: Experiment = async (fleet, { progress }) => {
+  const victim = victimOf(fleet, 0)
+  const freeze = async (): Promise<void> => {
+    fleet.signal(victim, 'SIGSTOP')
+    await delay(freezeMs)
+    fleet.signal(victim, 'SIGCONT')
+  }
+  progress('a freeze, and a second one across the end of the probation')
+  await freeze()
+  await delay(25_000)
+  await freeze()
+  await fleet.agreed()
+  progress('a link is cut and repaired')
+  fleet.network.cutPaths([
+    [0, victim],
+    [victim, 0],
+  ])
+  await delay(linkCutMs)
+  fleet.network.cut([])
+  await delay(15_000)
+  progress('a kill and a restart')
+  fleet.kill(victim)
+  await delay(settleMs)
+  await backAgain(fleet, [victim])
+  return []
+}
+
 export const experiments: Readonly<Record<string, Experiment>> = {
   kill,
   cut,
@@ -434,4 +466,5 @@ export const experiments: Readonly<Record<string, Experiment>> = {
   leave,
   heal,
   deployed,
+  events,
 }

@@ -6,9 +6,10 @@ import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { cpuSeconds, rssBytes } from '../bench/node-process-figures.ts'
 import { addressOf } from './addresses.ts'
+import { EventJudge } from './event-judge.ts'
 import { LabError } from './lab-error.ts'
 import type { HostBytes, LabNetwork } from './network.ts'
-import type { Program } from './programs.ts'
+import { type Program, readMeshClaim } from './programs.ts'
 import { Sightings } from './sightings.ts'
 
 const portPollMs = 5
@@ -33,6 +34,8 @@ export class Fleet {
   readonly program: Program
   readonly network: LabNetwork
   readonly sightings = new Sightings()
+  /** Hears only this project's nodes. */
+  readonly judge = new EventJudge()
   readonly #logFolder: string | null
   readonly #running = new Map<number, Running>()
   readonly #looks = new Set<() => void>()
@@ -50,6 +53,10 @@ export class Fleet {
     this.program = program
     this.network = network
     this.#logFolder = logFolder
+    network.onImpaired = (hosts) => {
+      for (let host = 0; host < network.size; host++)
+        this.judge.noteFault(performance.now(), host, 'impaired', hosts.includes(host))
+    }
     if (logFolder !== null) mkdirSync(logFolder, { recursive: true })
   }
 
@@ -93,7 +100,9 @@ export class Fleet {
     return performance.now()
   }
 
-  signal(host: number, signal: NodeJS.Signals): void {
+  signal(host: number, signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL'): void {
+    const fault = signal === 'SIGKILL' ? 'killed' : 'frozen'
+    this.judge.noteFault(performance.now(), host, fault, signal !== 'SIGCONT')
     this.#running.get(host)?.child.kill(signal)
   }
 
@@ -108,6 +117,7 @@ export class Fleet {
     const running = this.#running.get(host)
     if (running === undefined) return
     this.#running.delete(host)
+    this.judge.noteFault(performance.now(), host, 'left')
     running.child.kill(this.program.leaveSignal)
     await running.exited
   }
@@ -176,6 +186,7 @@ export class Fleet {
       }),
     )
     this.sightings.noteStart(host)
+    this.judge.noteStart(performance.now(), host)
     const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] })
     const running = {
       child,
@@ -200,6 +211,8 @@ export class Fleet {
   #heard(by: number, line: string, log: WriteStream | null): void {
     const atMs = performance.now()
     log?.write(`${(performance.timeOrigin + atMs).toFixed(1)} ${line}\n`)
+    const claim = readMeshClaim(line)
+    if (claim !== null) this.judge.noteReport({ ...claim, by, atMs })
     const said = this.program.read(line)
     if (said === null) return
     this.sightings.note({ ...said, by, atMs })

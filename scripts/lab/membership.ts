@@ -62,7 +62,7 @@ Runs real processes in network namespaces: this project's and serf's. Needs root
   --check          exit with 1 when a figure of ours is missed
   --json
 
-deployed kills and stalls nodes that run docs/deploy/reedbase.yaml. report runs all that the project promises; smoke is a short form of kill and join.`
+events freezes, cuts and kills one node, to check the logs. deployed kills and stalls nodes that run docs/deploy/reedbase.yaml. report runs all that the project promises; smoke is a short form of kill and join.`
 
 function readArguments(args: string[]) {
   return readFlags(usage, {
@@ -132,7 +132,7 @@ export async function runLab(args: string[]): Promise<number> {
   }
   const systems: readonly System[] =
     values.only === undefined
-      ? isSmoke || isDeployed
+      ? isSmoke || isDeployed || name === 'events'
         ? ['mesh']
         : ['mesh', 'serf']
       : [values.only as System]
@@ -212,6 +212,13 @@ function createProgram(system: System, folder: string, lab: Lab): Program {
   return createMeshProgram(folder, lab.dataNodes, lab.checkout)
 }
 
+function wrongEventsFigure({ judge, network }: Fleet): Figure {
+  const findings = judge.findings(performance.now())
+  for (const finding of findings) process.stderr.write(`  wrong event: ${finding}\n`)
+  const name = `false, repeated or missing events, ${network.size}`
+  return { name, value: findings.length, unit: 'count', target: 0 }
+}
+
 /** Adds to `figures`; returns the steps that are left when one failed. */
 async function onOneFleet({
   system,
@@ -274,6 +281,7 @@ async function onOneFleet({
         return steps.slice(index + 1)
       }
     }
+    if (system === 'mesh') figures.push(wrongEventsFigure(fleet))
     await fleet.stop()
     return []
   } finally {

@@ -38,6 +38,9 @@ export class LabNetwork {
   readonly size: number
   /** Null where nothing is delayed, or the kernel does it. */
   #relay: ChildProcess | null = null
+  /** Called when a fault begins or ends, with all hosts that lose packets from then on. */
+  onImpaired: (hosts: readonly number[]) => void = () => undefined
+  readonly #impaired: Record<'loss' | 'cuts', readonly number[]> = { loss: [], cuts: [] }
 
   /** @throws LabError when the system refuses something; then nothing is left behind */
   constructor(size: number, limits: PathLimits = { rate: null, delayMs: null }) {
@@ -74,6 +77,7 @@ export class LabNetwork {
 
   /** Of every packet that crosses the bridge. */
   setLoss(percent: number): void {
+    this.#noteImpaired('loss', percent > 0 ? this.#hosts() : [])
     // What is relayed crosses twice.
     const where = this.#relay === null ? '' : `oifname "${relayLink}" `
     this.#nft([
@@ -89,6 +93,7 @@ export class LabNetwork {
    * partitions.
    */
   cut(hosts: readonly number[]): void {
+    this.#noteImpaired('cuts', hosts)
     this.#nft([
       'flush chain bridge lab cuts',
       ...hosts.flatMap((host) => [
@@ -100,6 +105,7 @@ export class LabNetwork {
 
   /** From now on packets of over `keptBytes` on these paths are dropped, in one direction only. */
   cutPaths(paths: ReadonlyArray<readonly [from: number, to: number]>, keptBytes = 0): void {
+    this.#noteImpaired('cuts', paths.flat())
     this.#nft([
       'flush chain bridge lab cuts',
       ...paths.map(
@@ -111,6 +117,7 @@ export class LabNetwork {
 
   /** From now on these hosts and the others do not reach each other. */
   partition(side: readonly number[]): void {
+    this.#noteImpaired('cuts', this.#hosts())
     const rest = this.#hosts().filter((host) => !side.includes(host))
     const from = (hosts: readonly number[]): string =>
       `iifname { ${hosts.map((host) => `"v${host}"`).join(', ')} }`
@@ -175,6 +182,11 @@ export class LabNetwork {
 
   #space(host: number): string {
     return `${ownPrefix}h${host}`
+  }
+
+  #noteImpaired(cause: 'loss' | 'cuts', hosts: readonly number[]): void {
+    this.#impaired[cause] = hosts
+    this.onImpaired(Object.values(this.#impaired).flat())
   }
 
   #hosts(): number[] {

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto'
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { addressOf } from './addresses.ts'
+import { type Claim, claimOfEvent } from './event-judge.ts'
 import { CHECKOUT } from './lab-node.ts'
 import type { Said, Sighting } from './sightings.ts'
 
@@ -152,6 +153,31 @@ export function readMeshLine(line: string): Said | null {
   const what = meshSightings[event?.type ?? '']
   const host = hostPattern.exec(event?.record?.name ?? '')?.[1]
   return what === undefined || host === undefined ? null : { what, about: Number(host) }
+}
+
+interface LogLine {
+  readonly msg?: string
+  readonly stalledMs?: number
+  readonly event?: { type: string; reason: string; record?: { name: string } }
+}
+
+/** Returns what a line of this project's log claims about membership, or null. */
+export function readMeshClaim(line: string): Claim | null {
+  if (!line.startsWith('{') || !line.endsWith('}')) return null
+  const { msg = '', event, stalledMs } = JSON.parse(line) as LogLine
+  if (stalledMs !== undefined) return { what: 'stalled', forMs: stalledMs }
+  if (event?.type === 'quorum-lost') return { what: 'quorum-lost' }
+  if (msg.startsWith('joined through')) return { what: 'joined-through' }
+  if (msg === 'the probation of this node is over') return { what: 'probation-over' }
+  const member = hostPattern.exec(event?.record?.name ?? '')?.[1]
+  if (event !== undefined && member !== undefined) return claimOfEvent(event, Number(member))
+  const [, target, route] = /^queries to host(\d+) (.*)/.exec(msg) ?? []
+  if (route === undefined) return null
+  const about = Number(target)
+  const [, via, why] = /^go via (\S+): (.*)/.exec(route) ?? []
+  if (via === undefined)
+    return { what: route === 'go directly again' ? 'direct' : 'unreachable', about }
+  return { what: why === 'the direct path is broken' ? 'detour' : 'relayed', about, detail: via }
 }
 
 const serfSightings: Readonly<Record<string, Sighting>> = {

@@ -3,12 +3,18 @@
  * checkers (safety.ts) look at every step of every run here; what the tests themselves assert is
  * convergence and how long it took in virtual milliseconds.
  */
-import { describe, expect } from 'vitest'
+import { afterEach, describe, expect } from 'vitest'
 import { SimulatedMesh, type SimulationSetup } from './mesh.ts'
 import { scenario } from './scenario.ts'
 
 const NODES = 200
 const GOSSIPSUB = { delayMs: 10, lossRatio: 0.02 }
+
+/** The meshes of the running test. */
+const meshes: SimulatedMesh[] = []
+afterEach(() => {
+  expect(meshes.splice(0).flatMap((mesh) => mesh.wrongEvents())).toEqual([])
+})
 
 /**
  * Builds a mesh whose members joined long ago by default; the first scenarios cover joining.
@@ -19,6 +25,7 @@ function joined(
   how: 'startJoined' | 'startAll' = 'startJoined',
 ): SimulatedMesh {
   const mesh = new SimulatedMesh({ nodes: NODES, transcript: false, ...setup })
+  meshes.push(mesh)
   mesh[how]()
   mesh.runFor(1500)
   mesh.runUntil(() => mesh.isConverged(), { withinMs: 60_000, what: 'the join' })

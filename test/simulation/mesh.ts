@@ -17,6 +17,7 @@ import type {
   SyncEntry,
 } from '../../src/mesh/membership/core/types.ts'
 import { createRandom, shuffle, type Random } from '../../src/base/core/random.ts'
+import { EventJudge } from '../../scripts/lab/event-judge.ts'
 import { EventQueue } from './event-queue.ts'
 import { Network, type NetworkConditions } from './network.ts'
 import { Registry, SafetyChecker } from './safety.ts'
@@ -71,6 +72,7 @@ export class SimulatedMesh {
   readonly #random: Random
   readonly #queue = new EventQueue<Happening>()
   readonly #registry: Registry | null
+  readonly #judge: EventJudge | null
   readonly #nodes: SimulatedNode[] = []
   readonly #indexes = new Map<string, number>()
   readonly #shells: Shells
@@ -81,6 +83,7 @@ export class SimulatedMesh {
     this.#options = parseMembershipOptions(setup.options ?? {})
     this.#random = createRandom(setup.seed)
     this.#registry = setup.safety === false ? null : new Registry()
+    this.#judge = setup.safety === false ? null : new EventJudge()
     this.network = new Network(createRandom(setup.seed ^ 0x5eed), setup.network ?? {})
     this.transcript = setup.transcript === false ? null : new Transcript()
     this.#shells = new Shells({
@@ -89,6 +92,7 @@ export class SimulatedMesh {
       network: this.network,
       random: this.#random,
       transcript: this.transcript,
+      judge: this.#judge,
       gossipsub: setup.gossipsub ?? null,
       syncIntervalMs: setup.syncIntervalMs ?? null,
       indexOf: (peerId) => this.indexOf(peerId),
@@ -212,7 +216,13 @@ export class SimulatedMesh {
   }
 
   at(delayMs: number, run: () => void): void {
-    this.#queue.push(this.nowMs + delayMs, EXPERIMENTER, { kind: 'call', run })
+    this.#queue.push(this.nowMs + delayMs, EXPERIMENTER, {
+      kind: 'call',
+      run: () => {
+        run()
+        this.#noteImpaired()
+      },
+    })
   }
 
   /**
@@ -235,6 +245,7 @@ export class SimulatedMesh {
     node.inbox = []
     node.outbox = []
     this.#shells.log(node, 'crash')
+    this.#judge?.noteFault(this.nowMs, index, 'killed')
     for (const witness of this.choose(this.#setup.crashWitnesses ?? 0)) {
       if (this.network.isOpen(index, witness))
         this.#queue.push(this.nowMs + this.network.delayMs(), witness, {
@@ -259,6 +270,7 @@ export class SimulatedMesh {
   leave(index: number): void {
     const node = this.#node(index)
     this.#shells.log(node, 'leave')
+    this.#judge?.noteFault(this.nowMs, index, 'left')
     this.#shells.step(node, [], () => node.machine.leave(this.nowMs))
     node.phase = 'left'
     node.hasLeft = true
@@ -288,6 +300,7 @@ export class SimulatedMesh {
 
   runFor(durationMs: number): void {
     const untilMs = this.nowMs + durationMs
+    this.#noteImpaired()
     for (
       let happening = this.#queue.next(untilMs);
       happening !== null;
@@ -344,6 +357,20 @@ export class SimulatedMesh {
     return this.events.filter((entry) => entry.event.type === type && accept(entry)).length
   }
 
+  /** Describes each event so far that was false, repeated or missing. Needs `safety`. */
+  wrongEvents(): string[] {
+    if (this.#judge === null) throw new Error('events are not judged without `safety`')
+    return this.#judge.findings(this.nowMs)
+  }
+
+  #noteImpaired(): void {
+    if (this.#judge === null) return
+    for (const { index, hold } of this.#nodes) {
+      const isImpaired = hold === 'blocked' || this.network.isImpaired(index)
+      this.#judge.noteFault(this.nowMs, index, 'impaired', isImpaired)
+    }
+  }
+
   #disagreements(atMost: number): string[] {
     const found: string[] = []
     for (const node of this.#nodes) {
@@ -393,6 +420,7 @@ export class SimulatedMesh {
     node.armedMs = null
     node.phase = 'joining'
     this.#shells.log(node, 'start')
+    this.#judge?.noteStart(this.nowMs, node.index)
     this.#shells.step(node, [], () => node.machine.start(this.nowMs))
   }
 
@@ -401,6 +429,7 @@ export class SimulatedMesh {
     node.hold = hold
     node.heldUntilMs = this.nowMs + forMs
     this.#shells.log(node, hold)
+    this.#judge?.noteFault(this.nowMs, index, 'frozen', hold === 'paused')
     this.#queue.push(node.heldUntilMs, index, { kind: 'release', life: node.life })
   }
 

@@ -36,6 +36,7 @@ export class Network {
   readonly conditions: NetworkConditions
   readonly #random: Random
   readonly #cuts = new Set<string>()
+  readonly #cutNodes = new Set<number>()
   readonly #ingressLoss = new Map<number, number>()
   readonly #egressLoss = new Map<number, number>()
   #sides: ReadonlyMap<number, number> | null = null
@@ -59,10 +60,12 @@ export class Network {
   /** Drops everything from one node to another, and only in this direction. */
   cut(from: number, to: number): void {
     this.#cuts.add(`${from}>${to}`)
+    this.#cutNodes.add(from).add(to)
   }
 
   mendCuts(): void {
     this.#cuts.clear()
+    this.#cutNodes.clear()
   }
 
   /** Loss ratio of everything that arrives at this node; 0 for none. */
@@ -78,6 +81,13 @@ export class Network {
   isOpen(from: number, to: number): boolean {
     if (this.#cuts.size > 0 && this.#cuts.has(`${from}>${to}`)) return false
     return this.#sides === null || (this.#sides.get(from) ?? 0) === (this.#sides.get(to) ?? 0)
+  }
+
+  /** Whether packets from or to this node may be lost or held up. */
+  isImpaired(node: number): boolean {
+    const { lossRatio, reorderRatio } = this.conditions
+    if (lossRatio > 0 || reorderRatio > 0 || this.#sides !== null) return true
+    return this.#cutNodes.has(node) || this.#ingressLoss.has(node) || this.#egressLoss.has(node)
   }
 
   /** Streams need both directions. */

@@ -116,7 +116,7 @@ export class SafetyChecker {
         for (const update of effect.updates) this.#registry.check(update)
       } else if (effect.kind === 'twin') {
         assert(effect.record.peerId === this.#selfId, 'a twin is another start of this very node')
-      } else if (effect.kind !== 'probation') {
+      } else if (effect.kind !== 'probation' && effect.kind !== 'stalled') {
         assert(effect.peerId !== this.#selfId, `${effect.kind} is about the node itself`)
       }
       if (phaseBefore === 'left') this.#checkAfterLeave(effect)

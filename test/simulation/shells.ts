@@ -11,6 +11,7 @@ import type {
   Update,
 } from '../../src/mesh/membership/core/types.ts'
 import type { Random } from '../../src/base/core/random.ts'
+import { type Claim, claimOfEvent, type EventJudge } from '../../scripts/lab/event-judge.ts'
 import type { EventQueue } from './event-queue.ts'
 import type { Network } from './network.ts'
 import { SafetyViolation } from './safety.ts'
@@ -43,6 +44,7 @@ export interface ShellsDeps {
   /** Null for the real node's schedule of syncs. */
   readonly syncIntervalMs: number | null
   readonly transcript: Transcript | null
+  readonly judge: EventJudge | null
   readonly onEvent: (node: number, event: MemberEvent) => void
 }
 
@@ -50,6 +52,7 @@ export class Shells {
   readonly totals = { packets: 0, bytes: 0, announcements: 0, streamMessages: 0, steps: 0 }
   readonly #deps: ShellsDeps
   readonly #syncs: SyncShell
+  readonly #isolated = new Set<SimulatedNode>()
 
   constructor(deps: ShellsDeps) {
     this.#deps = deps
@@ -206,6 +209,7 @@ export class Shells {
     const effects = call()
     if (node.checker !== null) this.#check(node, phaseBefore, effects, updates.map(updateSubject))
     this.#performAll(node, effects)
+    this.#reportIsolation(node)
     this.#arm(node)
   }
 
@@ -255,6 +259,7 @@ export class Shells {
           effect.event.reason,
         )
         this.#deps.onEvent(node.index, effect.event)
+        this.#report(node, claimOfEvent(effect.event, this.#deps.indexOf(effect.event.record.peerId)))
         this.#tellMonitor(node, effect.event)
         break
       case 'announce':
@@ -286,10 +291,30 @@ export class Shells {
         break
       }
       case 'probation':
+        if (node.machine.ownProbation(this.#nowMs) === null)
+          this.#report(node, { what: 'probation-over' })
+        break
+      case 'stalled':
+        this.#report(node, { what: 'stalled', forMs: effect.forMs })
+        break
       case 'rtt':
       case 'lost':
       case 'load':
         break
+    }
+  }
+
+  #report({ index }: SimulatedNode, claim: Claim | null): void {
+    if (claim !== null) this.#deps.judge?.noteReport({ ...claim, atMs: this.#nowMs, by: index })
+  }
+
+  /** The census of a real node may run at any moment, and finds no quorum if it is isolated. */
+  #reportIsolation(node: SimulatedNode): void {
+    if (this.#deps.judge === null) return
+    if (!node.machine.isIsolated(this.#nowMs)) this.#isolated.delete(node)
+    else if (!this.#isolated.has(node)) {
+      this.#isolated.add(node)
+      this.#report(node, { what: 'quorum-lost' })
     }
   }
 
@@ -357,6 +382,8 @@ export class Shells {
     const wasPaused = node.hold === 'paused'
     node.hold = 'none'
     this.log(node, 'release')
+    this.#deps.judge?.noteFault(this.#nowMs, node.index, 'frozen', false)
+    this.#reportIsolation(node)
     this.#performAll(node, node.outbox.splice(0))
     if (wasPaused) {
       // Like Node's event loop, run late timers first, then read the sockets.
