@@ -69,12 +69,9 @@ export function configureInstall(command: Command, context: CliContext): void {
     notes: `Reads the keys that rdb keys:generate added to the keyring file, and sends every key of the local node to every member. A member saves the keys before it confirms, and keeps using its old one.`,
     examples: ['rdb keys:generate', 'rdb keys:install'],
     ask: (node) => node.ask('keys-install'),
-    outcomeOf: ({ fingerprints: [inUse = '', ...others] }) => ({
-      done: `${others.length + 1} ${others.length === 0 ? 'key is' : 'keys are'} installed`,
-      next:
-        others.length === 0
-          ? 'Add a key with rdb keys:generate.'
-          : `Replace ${inUse} on all members: rdb keys:use ${others.at(-1) ?? ''}`,
+    outcomeOf: (view) => ({
+      done: `${view.fingerprints.length} ${view.fingerprints.length === 1 ? 'key is' : 'keys are'} installed`,
+      next: nextRotationStep(view) ?? 'Add a key with rdb keys:generate.',
     }),
   })
 }
@@ -84,12 +81,9 @@ export function configureUse(command: Command, context: CliContext): void {
     notes: `Every member then uses this key for the connections it opens and the datagrams it sends. Members still accept the other keys.`,
     examples: ['rdb keys:use 3f9a0c2e'],
     ask: (node, _flags, fingerprint) => node.ask('keys-use', { fingerprint }),
-    outcomeOf: ({ fingerprints: [inUse = '', old] }) => ({
-      done: `The key ${inUse} is in use`,
-      next:
-        old === undefined
-          ? 'Nothing: it is the only key.'
-          : `Remove the old key from all members: rdb keys:remove ${old}`,
+    outcomeOf: (view) => ({
+      done: `The key ${view.fingerprints[0] ?? ''} is in use`,
+      next: removalStep(view) ?? nextRotationStep(view) ?? 'Nothing: it is the only key.',
     }),
   })
 }
@@ -103,11 +97,27 @@ export function configureRemove(command: Command, context: CliContext): void {
     notes: `Fails while a member uses the key. A node that has only this key can rejoin when the keyring file is copied to it.`,
     examples: ['rdb keys:remove 81d2e7aa'],
     ask: (node, { force = false }, fingerprint) => node.ask('keys-remove', { fingerprint, force }),
-    outcomeOf: ({ removed }, fingerprint) => ({
-      done: `The key ${removed.at(-1) ?? fingerprint} is removed`,
-      next: 'Check the result with rdb keys:list --mesh.',
+    outcomeOf: (view, fingerprint) => ({
+      done: `The key ${view.removed.at(-1) ?? fingerprint} is removed`,
+      next: removalStep(view) ?? 'Check the result with rdb keys:list --mesh.',
     }),
   })
+}
+
+/** Returns the step that continues a rotation, wherever it was interrupted. Null with one key. */
+function nextRotationStep(view: KeysView): string | null {
+  const { fingerprints, retired = [], unused = [] } = view
+  const [inUse = '', ...others] = fingerprints
+  const fresh = unused.at(-1)
+  if (fresh !== undefined) return `Replace ${inUse} on all members: rdb keys:use ${fresh}`
+  const unknown = others.findLast((fingerprint) => !retired.includes(fingerprint))
+  return unknown === undefined
+    ? removalStep(view)
+    : `If ${unknown} is the new key, run rdb keys:use ${unknown}. If it is an old one, run rdb keys:remove ${unknown}.`
+}
+
+function removalStep({ retired: [old] = [] }: KeysView): string | null {
+  return old === undefined ? null : `Remove the old key from all members: rdb keys:remove ${old}`
 }
 
 function addFingerprint(command: Command): Command {
@@ -193,6 +203,8 @@ async function listMesh(node: LocalNode, flags: ViewFlags, context: CliContext):
     await stderr.write(
       `next: Repeat rdb keys:install or rdb keys:use, because ${unconfirmed.join(', ')} did not complete the last step.\n`,
     )
+  const next = unconfirmed.length > 0 ? null : nextRotationStep(view)
+  if (next !== null) await stderr.write(`next: ${next}\n`)
 }
 
 function isUnconfirmed({ isUp, agrees }: KeysMemberView): boolean {

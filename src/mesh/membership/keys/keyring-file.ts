@@ -2,7 +2,7 @@
  * The keyring: a text file with one cluster key per line, the one in use first. During a rotation
  * keys overlap: a new key is added everywhere, then used everywhere, then the old one is removed.
  * Lines that start with `#!` hold the state that nodes share beside the keys: the removed keys, and
- * how often the key in use has changed.
+ * how often the key in use has changed. They also name the keys that this node has stopped using.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { mkdir } from 'node:fs/promises'
@@ -23,6 +23,8 @@ export interface Keyring {
   readonly removed: readonly string[]
   /** Rises with each change of the key in use. The choice with the higher version wins. */
   readonly useVersion: number
+  /** Fingerprints of held keys that were in use here before. Absent without any. */
+  readonly retired?: readonly string[]
 }
 
 export interface KeyDescription {
@@ -78,7 +80,7 @@ export async function addKey(
 ): Promise<Keyring> {
   if (key.length !== clusterKeyBytes) throw new RangeError('a cluster key is 32 bytes')
   const path = join(folderPath, fileName)
-  const { keys, removed, useVersion } = await loadKeyring(folderPath)
+  const { keys, removed, useVersion, retired = [] } = await loadKeyring(folderPath)
   const known = keys.some((other) => timingSafeEqual(other, key))
   const others = keys.filter((other) => !timingSafeEqual(other, key))
   const after = options.use ? [key, ...others] : known ? keys : [...keys, key]
@@ -96,11 +98,25 @@ export async function addKey(
   const changed = {
     keys: after,
     removed,
+    ...retiredAfter({ keys, retired }, after),
     useVersion:
       options.use && keys.length > 0 && after[0] !== keys[0] ? useVersion + 1 : useVersion,
   }
   await saveKeyring(folderPath, changed)
   return { ...changed, inUse: after[0] ?? null }
+}
+
+/** Returns the field `retired` of a keyring whose keys change to `keys`. */
+export function retiredAfter(
+  before: Pick<Keyring, 'keys' | 'retired'>,
+  keys: readonly Uint8Array[],
+): Pick<Keyring, 'retired'> {
+  const used = [...before.keys.slice(0, 1).map(keyFingerprint), ...(before.retired ?? [])]
+  const retired = keys
+    .slice(1)
+    .map(keyFingerprint)
+    .filter((fingerprint) => used.includes(fingerprint))
+  return retired.length === 0 ? {} : { retired }
 }
 
 export async function makeFolder(path: string): Promise<void> {
@@ -115,7 +131,7 @@ export async function makeFolder(path: string): Promise<void> {
   }
 }
 
-function format({ keys, removed, useVersion }: Omit<Keyring, 'inUse'>): string {
+function format({ keys, removed, useVersion, retired = [] }: Omit<Keyring, 'inUse'>): string {
   const lines = keys.map(
     (key) => `${Buffer.from(key).toString('base64url')} # ${keyFingerprint(key)}`,
   )
@@ -124,6 +140,7 @@ function format({ keys, removed, useVersion }: Omit<Keyring, 'inUse'>): string {
     ...lines,
     ...(useVersion > 0 ? [`#! changes ${useVersion}`] : []),
     ...removed.map((fingerprint) => `#! removed ${fingerprint}`),
+    ...retired.map((fingerprint) => `#! retired ${fingerprint}`),
     '',
   ].join('\n')
 }
@@ -131,14 +148,18 @@ function format({ keys, removed, useVersion }: Omit<Keyring, 'inUse'>): string {
 function parse(path: string, text: string): Keyring {
   const keys: Uint8Array[] = []
   const removed: string[] = []
+  const retired: string[] = []
   let useVersion = 0
   const fingerprints = new Set<string>()
   text.split('\n').forEach((line, index) => {
     const [content = '', comment = ''] = line.split('#').map((part) => part.trim())
-    const [, changes, gone] =
-      /^#! (?:changes (\d{1,15})|removed ([0-9a-f]{16}))$/.exec(line.trim()) ?? []
+    const [, changes, gone, former] =
+      /^#! (?:changes (\d{1,15})|removed ([0-9a-f]{16})|retired ([0-9a-f]{16}))$/.exec(
+        line.trim(),
+      ) ?? []
     if (changes !== undefined) useVersion = Number(changes)
     if (gone !== undefined) removed.push(gone)
+    if (former !== undefined) retired.push(former)
     if (content === '') return
     const key = parseKey(content)
     if (key === null)
@@ -158,7 +179,13 @@ function parse(path: string, text: string): Keyring {
   if (keys.length === 0) throw damaged(path, 'it holds no key')
   if (keys.length > keysMax)
     throw damaged(path, `it holds ${keys.length} keys, and at most ${keysMax} are allowed`)
-  return { keys, inUse: keys[0] ?? null, removed: removed.slice(-removedMax), useVersion }
+  return {
+    keys,
+    inUse: keys[0] ?? null,
+    removed: removed.slice(-removedMax),
+    useVersion,
+    ...retiredAfter({ keys, retired }, keys),
+  }
 }
 
 function parseKey(text: string): Uint8Array | null {

@@ -1,5 +1,5 @@
 /** The keyring in use and its file. A change is stored first, then used. */
-import { type Keyring, loadKeyring, saveKeyring } from './keyring-file.ts'
+import { type Keyring, loadKeyring, retiredAfter, saveKeyring } from './keyring-file.ts'
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import {
   keysMax,
@@ -30,18 +30,33 @@ export class KeyringStore {
   changes = 0
   readonly #deps: KeyringStoreDeps
   #ring: Ring | null
+  #retired: readonly string[]
   #changing: Promise<void> = Promise.resolve()
   #waiting = 0
 
   constructor(deps: KeyringStoreDeps) {
     this.#deps = deps
-    const { keys, removed, useVersion } = deps.keyring
+    const { keys, removed, useVersion, retired = [] } = deps.keyring
+    this.#retired = retired
     this.#ring = keys.length === 0 ? null : { keys: keys.map(describeKey), removed, useVersion }
   }
 
   /** Null when this node has no cluster key. */
   get ring(): Ring | null {
     return this.#ring
+  }
+
+  /**
+   * Sorts the keys that are not in use into the old and the new ones of a rotation. A node that has
+   * joined during a rotation, or ran an earlier version then, has not seen the old key retire. It
+   * counts more changes of the key in use than old keys, and then cannot call any key new.
+   */
+  get spareKeys(): { readonly retired: readonly string[]; readonly unused: readonly string[] } {
+    const { keys = [], removed = [], useVersion = 0 } = this.#ring ?? {}
+    const retired = this.#retired
+    const others = keys.slice(1).map(({ fingerprint }) => fingerprint)
+    const hasMissedOne = useVersion > removed.length + retired.length
+    return { retired, unused: hasMissedOne ? [] : others.filter((one) => !retired.includes(one)) }
   }
 
   /** @throws MeshError ERR_KEY_UNKNOWN when this node has no cluster key */
@@ -97,9 +112,12 @@ export class KeyringStore {
     const summary = summarize(ring)
     if (this.#ring !== null && JSON.stringify(summary) === JSON.stringify(summarize(this.#ring)))
       return
-    await this.#save(ring)
-    this.#ring = ring
     const keys = ring.keys.map(({ key }) => key)
+    const before = { keys: this.#ring?.keys.map(({ key }) => key) ?? [], retired: this.#retired }
+    const { retired = [] } = retiredAfter(before, keys)
+    await this.#save(ring, retired)
+    this.#ring = ring
+    this.#retired = retired
     mesh.setClusterKeys(keys)
     datagrams.setClusterKeys(keys)
     this.changes++
@@ -111,7 +129,7 @@ export class KeyringStore {
   }
 
   /** Keys that were added to the file by hand stay there until they are installed. */
-  async #save({ keys, removed, useVersion }: Ring): Promise<void> {
+  async #save({ keys, removed, useVersion }: Ring, retired: readonly string[]): Promise<void> {
     const added = (await this.keysInFile()).filter(
       ({ fingerprint }) =>
         !removed.includes(fingerprint) && !keys.some((key) => key.fingerprint === fingerprint),
@@ -120,6 +138,7 @@ export class KeyringStore {
       keys: [...keys, ...added].slice(0, keysMax).map(({ key }) => key),
       removed,
       useVersion,
+      retired,
     })
   }
 }

@@ -279,6 +279,7 @@ export class KeyringService {
     return {
       fingerprints: own.fingerprints,
       removed: own.removed,
+      ...this.#store.spareKeys,
       members: answers.map(({ member: { peerId, name, isUp }, answer: ring, problem }) => ({
         peerId,
         name,

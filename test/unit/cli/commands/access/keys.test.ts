@@ -93,7 +93,13 @@ function member(name: string, part: Partial<KeysMemberView> = {}): KeysMemberVie
 function answering(members: readonly KeysMemberView[], part: Partial<KeysView> = {}): FakeProcess {
   return new FakeProcess({
     control: () =>
-      ({ fingerprints: [fresh, old], removed: [], members, ...part }) satisfies KeysView,
+      ({
+        fingerprints: [fresh, old],
+        removed: [],
+        retired: [old],
+        members,
+        ...part,
+      }) satisfies KeysView,
   })
 }
 
@@ -112,6 +118,25 @@ describe('key rotation', () => {
     )
     expect(stderr).toContain('three is down')
     expect(stderr).toContain(`next: Remove the old key from all members: rdb keys:remove ${old}`)
+  })
+
+  it.each<[string, Partial<KeysView>, string]>([
+    [
+      'before the new key is in use',
+      { fingerprints: [old, fresh], retired: [], unused: [fresh] },
+      `Replace ${old} on all members: rdb keys:use ${fresh}`,
+    ],
+    ['after that', {}, `Remove the old key from all members: rdb keys:remove ${old}`],
+    [
+      'at a node that cannot tell which key is new',
+      { retired: [] },
+      `If ${old} is the new key, run rdb keys:use ${old}. If it is an old one, run rdb keys:remove ${old}.`,
+    ],
+  ])('continues a rotation that was interrupted %s', async (_when, view, next) => {
+    for (const command of [['keys:install'], ['keys:list', '--mesh']])
+      expect((await answering([member('two')], view).run(...command)).stderr).toBe(
+        `next: ${next}\n`,
+      )
   })
 
   it('fails if a running member did not confirm', async () => {
@@ -133,6 +158,7 @@ describe('key rotation', () => {
     const removing = answering([member('two', { fingerprints: [fresh] })], {
       fingerprints: [fresh],
       removed: [old],
+      retired: [],
     })
     expect(await removing.run('keys:remove', 'bbbb', '--force')).toMatchObject({
       code: 0,

@@ -43,7 +43,13 @@ describe('the keyring', () => {
     })
     await addKey(path, key(2), { use: true })
     const rotated = await loadKeyring(path)
-    expect(rotated).toEqual({ keys: [key(2), key(1)], inUse: key(2), removed: [], useVersion: 1 })
+    expect(rotated).toEqual({
+      keys: [key(2), key(1)],
+      inUse: key(2),
+      removed: [],
+      useVersion: 1,
+      retired: [keyFingerprint(key(1))],
+    })
     expect(listKeys(rotated)).toEqual([
       { fingerprint: keyFingerprint(key(2)), inUse: true },
       { fingerprint: keyFingerprint(key(1)), inUse: false },

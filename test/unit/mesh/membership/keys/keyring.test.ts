@@ -3,7 +3,11 @@ import { chmod, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { addKey, loadKeyring } from '../../../../../src/mesh/membership/keys/keyring-file.ts'
+import {
+  addKey,
+  loadKeyring,
+  saveKeyring,
+} from '../../../../../src/mesh/membership/keys/keyring-file.ts'
 import type { ConnectionEvent } from '../../../../../src/mesh/transport/libp2p/connections/connection-table.ts'
 import type { RequestHandler } from '../../../../../src/mesh/transport/libp2p/streams/request.ts'
 import { createRandom } from '../../../../../src/base/core/random.ts'
@@ -133,6 +137,27 @@ describe('a rotation', () => {
     for (const node of [one, two, three])
       expect([await node.keysInFile(), node.applied.at(-1)]).toEqual([[name(2)], [name(2)]])
     expect((await loadKeyring(two.folder)).removed).toEqual([name(1)])
+  })
+
+  it('knows the old key from the new one at every member, also after a restart', async () => {
+    const [one, two] = [await start('a', [1, 2]), await start('b', [1])]
+    expect(await one.service.install()).toMatchObject({ retired: [], unused: [name(2)] })
+    await one.service.use(name(2))
+    expect(await two.service.install()).toMatchObject({ retired: [name(1)], unused: [] })
+    const restarted = await start('b', [3])
+    expect(await restarted.service.list(false)).toMatchObject({
+      retired: [name(1)],
+      unused: [name(3)],
+    })
+  })
+
+  it('calls no key new at a member that has not seen the old one retire', async () => {
+    const keyring = { keys: [key(2), key(1)], removed: [], useVersion: 1 }
+    await saveKeyring(join(folder, 'a'), keyring)
+    expect(await (await start('a', [])).service.install()).toMatchObject({
+      retired: [],
+      unused: [],
+    })
   })
 
   it('does not remove a key that a member uses or may use', async () => {
