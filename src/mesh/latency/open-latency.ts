@@ -91,11 +91,12 @@ export async function openLatency(deps: LatencyDeps): Promise<LatencyPlane> {
       onRtt: (peerId, rttMs, source) => {
         service.handleRtt(peerId, rttMs, source)
         onRtt(peerId, rttMs, source)
+        twoHop.handleAnswered(peerId, source)
       },
       onLost: (peerId, source) => {
         service.handleLost(peerId, source)
         onLost(peerId, source)
-        twoHop.handleLost(peerId)
+        twoHop.handleLost(peerId, source)
         deadConnections.handleLost(peerId)
       },
     })
@@ -144,7 +145,9 @@ function followMembers(
   { driver, service, twoHop }: Pick<LatencyPlane, 'driver' | 'service' | 'twoHop'>,
 ): void {
   mesh.onConnection(({ peerId, kind }) => {
-    if (kind === 'opened' && isActive({ state: members.stateOf(peerId) })) driver.addPeer(peerId)
+    if (kind !== 'opened' || !isActive({ state: members.stateOf(peerId) })) return
+    twoHop.handleConnected(peerId)
+    driver.addPeer(peerId)
   })
   load.reportFrom({
     paths: () => twoHop.vector(),

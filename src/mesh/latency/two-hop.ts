@@ -2,6 +2,7 @@
  * Feeds the two-hop machine with the paths of this node and the latency vectors that peers send
  * with their load snapshots, and reports the routes it takes.
  */
+import type { LatencySource } from './core/latency-window.ts'
 import type { PeerLatencies } from './core/peer-latencies.ts'
 import {
   type OwnPath,
@@ -18,10 +19,11 @@ import type { Log } from '../../base/log.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 import type { MembershipPlane } from '../membership/open-membership.ts'
 import { isActive } from '../membership/core/members/member-table.ts'
+import { RouteLog } from './route-log.ts'
 
 export interface TwoHopDriverDeps {
   readonly routes: TwoHopRoutes
-  readonly membership: Pick<MembershipPlane, 'members' | 'mesh' | 'access' | 'nameOf'>
+  readonly membership: Pick<MembershipPlane, 'members' | 'mesh' | 'access' | 'nameOf' | 'driver'>
   readonly latencies: Pick<PeerLatencies, 'summary'>
   readonly loads: Pick<PeerLoads, 'get'>
   /** Failed pings in a row that make a path broken. */
@@ -38,6 +40,11 @@ export class TwoHopDriver {
   readonly #deps: TwoHopDriverDeps
   readonly #routes: TwoHopRoutes
   readonly #timer: MachineTimer
+  readonly #log: RouteLog
+  /** Peers that have lost a ping or got a new connection since their last answered ping. */
+  readonly #interrupted = new Set<string>()
+  /** When an answered ping last ended the detour to each peer. */
+  readonly #restoredAtMs = new Map<string, number>()
   #isStopped = false
   #sentAtMs = -Infinity
   readonly #counters = { looks: 0, routesTaken: 0, routesLeft: 0 }
@@ -47,6 +54,19 @@ export class TwoHopDriver {
     this.#routes = deps.routes
     this.#timer = new MachineTimer(deps.clock, deps.routes, (nowMs) => {
       this.#perform(deps.routes.handleTimeout(nowMs))
+    })
+    const { membership } = deps
+    this.#log = new RouteLog({
+      routes: deps.routes,
+      isUp: (peerId) => {
+        const member = membership.members.member(peerId)
+        return member !== undefined && this.#isUsable(member)
+      },
+      pathTo: (peerId) => membership.members.paths().find((path) => path.peerId === peerId),
+      probe: (peerId) => membership.driver.probe(peerId),
+      nameOf: membership.nameOf,
+      clock: deps.clock,
+      log: deps.log,
     })
   }
 
@@ -110,9 +130,34 @@ export class TwoHopDriver {
   }
 
   /** Recomputes the routes at once if this lost ping or datagram makes the path broken. */
-  handleLost(peerId: string): void {
+  handleLost(peerId: string, source: LatencySource = 'ping'): void {
     const { latencies, failuresMax } = this.#deps
-    if (latencies.summary(peerId)?.consecutiveFailures === failuresMax) this.handlePathChange()
+    const latency = latencies.summary(peerId)
+    if (source === 'datagram') this.#restoredAtMs.delete(peerId)
+    else if (latency !== null) this.#interrupted.add(peerId)
+    if (latency?.consecutiveFailures === failuresMax) this.handlePathChange()
+    this.#log.handleProbed(peerId)
+  }
+
+  /** A connection to a member has opened. */
+  handleConnected(peerId: string): void {
+    this.#interrupted.add(peerId)
+  }
+
+  /**
+   * Ends a detour at the first answered ping after an interruption. A path may carry pings but no
+   * queries, so this overrides a failed query only once per interval, unless datagrams were lost.
+   */
+  handleAnswered(peerId: string, source: LatencySource): void {
+    this.#log.handleProbed(peerId)
+    if (source !== 'ping' || !this.#interrupted.delete(peerId)) return
+    const isAvoided = this.#log.isIndirect(peerId)
+    const sinceMs = this.#nowMs - (this.#restoredAtMs.get(peerId) ?? -Infinity)
+    if (sinceMs >= this.#routes.options.recomputeIntervalMs) {
+      if (isAvoided) this.#restoredAtMs.set(peerId, this.#nowMs)
+      this.handlePathUp(peerId)
+    }
+    if (isAvoided) this.handlePathChange()
   }
 
   handlePathChange(): void {
@@ -131,6 +176,9 @@ export class TwoHopDriver {
   }
 
   removePeer(peerId: string): void {
+    this.#log.forget(peerId)
+    this.#interrupted.delete(peerId)
+    this.#restoredAtMs.delete(peerId)
     this.#perform(this.#routes.removePeer(this.#nowMs, peerId))
   }
 
@@ -145,26 +193,10 @@ export class TwoHopDriver {
       if (effect.kind === 'measure') {
         this.#counters.looks++
         this.#perform(this.#routes.handlePaths(this.#nowMs, this.#ownPaths()))
-      } else this.#report(effect.peerId, effect.route)
+        this.#log.review()
+      } else this.#counters[effect.route === null ? 'routesLeft' : 'routesTaken']++
     }
     this.#timer.rearm()
-  }
-
-  #report(peerId: string, route: TwoHopRoute | null): void {
-    const { log, membership } = this.#deps
-    const name = membership.nameOf(peerId)
-    if (route === null) {
-      this.#counters.routesLeft++
-      log.info({ peerId }, `queries to ${name} go directly again`)
-      return
-    }
-    this.#counters.routesTaken++
-    const { via, totalMs, directMs } = route
-    const gain =
-      directMs === null
-        ? 'the direct path is broken'
-        : `${Math.round(totalMs)} ms instead of ${Math.round(directMs)} ms`
-    log.info({ peerId, ...route }, `queries to ${name} go via ${membership.nameOf(via)}: ${gain}`)
   }
 
   #ownPaths(): OwnPath[] {

@@ -4,8 +4,9 @@
  * A new peer is pinged soon (spread over a quarter of a second), then each second until it has
  * answered a few times, then once per interval. A failed ping is repeated after 1 s, 2 s, 4 s … up
  * to the interval, so that three failures take seconds, not three intervals. A lost datagram brings
- * the next ping forward: it is the cheapest first sign of trouble. At most `concurrentPingsMax`
- * pings run at once; the others wait in a queue.
+ * the next ping forward: it is the cheapest first sign of trouble. While pings fail, so does the
+ * first answered datagram after a loss, as a sign of repair. At most `concurrentPingsMax` pings run
+ * at once; the others wait in a queue.
  *
  * A regular ping measures the round trip, and shows that the connection works. It is not needed
  * while datagrams do the first and load reports the second, each at least once per interval.
@@ -116,12 +117,14 @@ export class PeerLatencies {
   handleRtt(nowMs: number, peerId: string, rttMs: number, source: LatencySource): LatencyEffect[] {
     const peer = this.#peers.get(peerId)
     if (peer === undefined || !(rttMs >= 0 && rttMs < Infinity)) return []
+    const hadLosses = peer.window.failures('datagram') > 0
     peer.window.handleRtt(nowMs, rttMs, source)
     if (peer.window.isDistanceInDoubt && this.#slowdownOf(peerId) === 1)
       this.#rechecks.set(peerId, nowMs + SAMPLE_GAP_MS)
     else this.#rechecks.delete(peerId)
     if (source !== 'ping') {
       peer.ackedAtMs = nowMs
+      if (hadLosses && peer.window.failures('ping') > 0) this.#retrySoon(nowMs, peerId, peer)
       this.#postpone(peerId, peer)
       return []
     }
@@ -226,6 +229,13 @@ export class PeerLatencies {
     this.#bringForward(peerId, atMs)
   }
 
+  /** A running ping may still fail for the old reason, so it is then repeated without backoff. */
+  #retrySoon(nowMs: number, peerId: string, peer: Peer): void {
+    const atMs = Math.max(nowMs, peer.lastPingAtMs + this.#options.retryPingMs)
+    if (peer.phase === 'resting') this.#requirePing(peerId, peer, atMs)
+    else peer.isPingRequired = true
+  }
+
   /** Lets the peer rest for an interval after the older of its two signs of life. */
   #postpone(peerId: string, peer: Peer): void {
     if (peer.phase !== 'resting' || peer.isPingRequired || this.#isNewOrFailing(peer)) return
@@ -260,9 +270,10 @@ export class PeerLatencies {
     if (isRegular && this.#slowdownOf(peerId) > 1)
       return this.#deadlines.set(peerId, nowMs + this.#restMsMax(peerId))
     if (isRegular && this.#peers.size >= roundPeersMin) return this.#joinRound(nowMs, peerId, peer)
+    const doublings = peer.isPingRequired ? 0 : Math.max(0, peer.window.failures('ping') - 1)
     const pauseMs = isRegular
       ? pingIntervalMs
-      : Math.min(pingIntervalMs, retryPingMs * 2 ** Math.max(0, peer.window.failures('ping') - 1))
+      : Math.min(pingIntervalMs, retryPingMs * 2 ** doublings)
     this.#deadlines.set(peerId, nowMs + this.#jittered(pauseMs))
   }
 

@@ -8,8 +8,8 @@
  * A relay is taken where the direct path is broken, or where it saves more than `enterGainRatio` of
  * the round trip and at least `gainMsMin`. It is kept while it saves `leaveGainRatio`, and gives
  * way to another only if that is better by more than that, so that figures around a threshold
- * change nothing. A broken path is acted on at once; a restored or a faster one at the next regular
- * recomputation.
+ * change nothing. The driver reports a broken or a restored path at once; a faster one is found at
+ * the next regular recomputation.
  *
  * Extensions. A length counts its losses: rtt / (1 − loss), the mean time with repetitions (RON
  * chooses by latency or by loss). If both ends of a leg report it, the worse figure counts. A leg
@@ -122,6 +122,14 @@ export class TwoHopRoutes {
     return new Map(Array.from(this.#routes, ([peerId, chosen]) => [peerId, toRoute(chosen)]))
   }
 
+  /** Whether queries cannot reach the peer directly, as of the last recomputation. */
+  isBroken(peerId: string): boolean {
+    const path = this.#own.get(peerId)
+    return (
+      path !== undefined && (path.isBroken || path.lossRatio >= 1 || this.#downUntilMs.has(peerId))
+    )
+  }
+
   get vectors(): number {
     return this.#vectors.size
   }
@@ -141,7 +149,7 @@ export class TwoHopRoutes {
     return this.#drop(nowMs, (target, via) =>
       via === peerId
         ? !costsMs.has(target)
-        : target === peerId && !costsMs.has(via) && !this.#isBroken(target),
+        : target === peerId && !costsMs.has(via) && !this.isBroken(target),
     )
   }
 
@@ -327,15 +335,8 @@ export class TwoHopRoutes {
       return null
     const farEndMs = this.#vectors.get(target)?.costsMs.get(via)
     // A target that is cut off from this node cannot report either, and there is nothing to lose.
-    if (farEndMs === undefined && !this.#isBroken(target)) return null
+    if (farEndMs === undefined && !this.isBroken(target)) return null
     return firstLegMs + Math.max(legMs, farEndMs ?? 0) + this.options.relayMs
-  }
-
-  #isBroken(peerId: string): boolean {
-    const path = this.#own.get(peerId)
-    return (
-      path !== undefined && (path.isBroken || path.lossRatio >= 1 || this.#downUntilMs.has(peerId))
-    )
   }
 
   #firstLegMs(relay: OwnPath): number | null {

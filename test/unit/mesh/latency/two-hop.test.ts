@@ -16,6 +16,7 @@ interface Peer {
   readonly isConnected?: boolean
   readonly isAllowed?: boolean
   readonly canRelay?: boolean
+  readonly isDead?: boolean
 }
 
 const summary = (rttMs: number, consecutiveFailures: number): LatencySummary => ({
@@ -42,7 +43,8 @@ function setUp(initial: Readonly<Record<string, Peer>>) {
       signed: { record: { peerId, databases: [] } },
       state,
     }))
-  const driver = new TwoHopDriver({
+  const answeredMs = new Map<string, number>()
+  const driver: TwoHopDriver = new TwoHopDriver({
     routes: new TwoHopRoutes({ selfPeerId: 'self', options: { relayMs: 0 } }),
     clock,
     log,
@@ -57,7 +59,19 @@ function setUp(initial: Readonly<Record<string, Peer>>) {
         get aliveCount() {
           return members().filter(({ state }) => state === 'alive').length
         },
-        paths: () => Array.from(peers, ([peerId, { finding = 'direct' }]) => ({ peerId, finding })),
+        paths: () =>
+          Array.from(peers, ([peerId, { finding = 'direct' }]) => ({
+            peerId,
+            finding,
+            lastAckMs: answeredMs.get(peerId),
+          })),
+      },
+      driver: {
+        probe: (peerId: string) => {
+          if (peers.get(peerId)?.isDead === true) return driver.handleLost(peerId, 'datagram')
+          answeredMs.set(peerId, clock.nowMs())
+          driver.handleAnswered(peerId, 'datagram')
+        },
       },
       mesh: {
         connectedPeers: () =>
@@ -77,6 +91,62 @@ function setUp(initial: Readonly<Record<string, Peer>>) {
   driver.start()
   return { peers, clock, log, driver }
 }
+
+const DETOUR = 'info queries to TARGET go via RELAY: the direct path is broken'
+
+function onDetour(target: Peer = { rttMs: 5 }): ReturnType<typeof setUp> {
+  const world = setUp({ relay: { rttMs: 10 }, target })
+  world.driver.handleVector('relay', [{ peerId: 'target', rttMs: 20, lossRatio: 0 }])
+  world.driver.handlePathDown('target')
+  world.clock.advance(100)
+  return world
+}
+
+describe('the log of routes', () => {
+  it('names no route to a peer that is dead', () => {
+    const { driver, log } = onDetour({ rttMs: 5, isDead: true })
+    expect(driver.routeTo('target')?.via).toBe('relay')
+    driver.removePeer('target')
+    expect(log.lines).toEqual([])
+  })
+
+  it('does not call a peer reachable that dies behind its detour', () => {
+    const { driver, log, peers, clock } = onDetour()
+    peers.set('target', { rttMs: 5, isDead: true })
+    clock.advance(200_000)
+    driver.removePeer('target')
+    expect(log.lines).toEqual([DETOUR])
+  })
+
+  it('does not call a path direct whose relay is lost', () => {
+    const { driver, log, peers, clock } = onDetour()
+    peers.set('relay', { rttMs: 10, state: 'failed' })
+    driver.removePeer('relay')
+    clock.advance(100)
+    expect(log.lines).toEqual([
+      DETOUR,
+      'info queries to TARGET have lost their detour, and the direct path is broken',
+    ])
+  })
+
+  it('reports a repair at the first answered ping, unless queries alone fail again', () => {
+    const { driver, log, clock } = onDetour()
+    const reconnect = (): void => {
+      driver.handleConnected('target')
+      driver.handleAnswered('target', 'ping')
+      clock.advance(100)
+    }
+    reconnect()
+    expect(log.lines).toEqual([DETOUR, 'info queries to TARGET go directly again'])
+    driver.handlePathDown('target')
+    clock.advance(100)
+    reconnect()
+    expect(driver.routeTo('target')?.via).toBe('relay')
+    driver.handleLost('target', 'datagram')
+    reconnect()
+    expect(driver.routeTo('target')).toBeNull()
+  })
+})
 
 describe('the two-hop driver', () => {
   it('checks its paths each minute, and logs when it takes and leaves a route', () => {

@@ -305,3 +305,15 @@ it('pings members without a copy less often among 100', () => {
   expect(countOf('p0')).toBeGreaterThanOrEqual(19)
   expect(countOf('p1')).toBe(4)
 })
+
+it('ends the backoff of failing pings when datagrams are answered again', () => {
+  const latencies = create()
+  latencies.addPeer(0, 'a')
+  run(latencies, 100_000, () => 'lost')
+  const nowMs = (latencies.nextDeadlineMs() ?? NaN) - 10_000
+  latencies.handleRtt(nowMs, 'a', 1, 'datagram')
+  expect(latencies.nextDeadlineMs()).toBeGreaterThan(nowMs)
+  latencies.handleLost(nowMs, 'a', 'datagram')
+  latencies.handleRtt(nowMs, 'a', 1, 'datagram')
+  expect(latencies.handleTimeout(nowMs)).toEqual([{ kind: 'ping', peerId: 'a' }])
+})
