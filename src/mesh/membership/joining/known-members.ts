@@ -84,7 +84,8 @@ function absentMembers(deps: KnownMembersDeps): AbsentMember[] {
     }))
 }
 
-function isPresent(member: Member): boolean {
+/** Whether a member is up or on probation, so that nobody needs to look for it. */
+export function isPresent(member: Member): boolean {
   return isActive(member) || member.probationUntilMs !== null
 }
 

@@ -14,7 +14,7 @@ import { Discovery } from './discovery.ts'
 import { InvitationService } from './invitations.ts'
 import type { JoiningOptions } from './options.ts'
 import { Joiner } from './joiner.ts'
-import { isActive } from '../core/members/member-table.ts'
+import { isPresent } from './known-members.ts'
 
 interface JoiningDeps extends PlaneDeps {
   readonly options: JoiningOptions & TransportOptions
@@ -75,7 +75,10 @@ export function openJoining(deps: JoiningDeps, closers: Closers): Joining {
             return await openLocalNetwork({ clusterKeys, cluster, multiaddrs, onFound, log })
           },
           selfPeerId: mesh.peerId,
-          isMember: (peerId) => isActive({ state: members.stateOf(peerId) }),
+          isMember: (peerId) => {
+            const member = members.member(peerId)
+            return member !== undefined && isPresent(member)
+          },
           join: (node) => joiner.joinFound(node),
           clock,
           log,

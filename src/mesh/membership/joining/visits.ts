@@ -50,6 +50,11 @@ export interface Manner {
   readonly warns: boolean
 }
 
+interface Visit extends Manner {
+  /** The joins that were logged before this visit. Visits that overlap are one join. */
+  readonly joinsBefore: number
+}
+
 interface Failure {
   readonly seed: string
   readonly code?: string | undefined
@@ -70,6 +75,8 @@ export class Visits {
   readonly #occupants = new RecentMap<string, Occupant>(ADDRESSES_MAX)
   /** The addresses of absent members at which another node has been reported. */
   readonly #takenOver = new RecentMap<string, true>(ADDRESSES_MAX)
+  /** The number of joins that were logged. */
+  #joins = 0
   readonly counters = { doorsTried: 0, doorsAnswered: 0 }
 
   constructor(deps: VisitsDeps, signal: AbortSignal, warnings: JoinWarnings) {
@@ -79,7 +86,8 @@ export class Visits {
   }
 
   /** Returns whether a node has answered. Never rejects. */
-  async visit(contact: Contact, manner: Manner): Promise<boolean> {
+  async visit(contact: Contact, given: Manner): Promise<boolean> {
+    const manner: Visit = { ...given, joinsBefore: this.#joins }
     const name = nameOf(contact)
     if (name !== null) return await this.#visitNamed(contact, name, manner)
     for (const address of contact.addresses) {
@@ -91,7 +99,7 @@ export class Visits {
     return false
   }
 
-  async #visitNamed(contact: Contact, { host, port }: HostPort, manner: Manner): Promise<boolean> {
+  async #visitNamed(contact: Contact, { host, port }: HostPort, manner: Visit): Promise<boolean> {
     const { resolve, random } = this.#deps
     let hosts: readonly string[]
     try {
@@ -134,7 +142,7 @@ export class Visits {
   async #joinThrough(
     contact: Contact,
     address: string,
-    manner: Manner,
+    manner: Visit,
     places: readonly string[] = [],
   ): Promise<boolean> {
     if (this.#signal.aborted) return false
@@ -146,6 +154,7 @@ export class Visits {
         if (error instanceof MeshError && error.details['self'] === true) return selfPeerId
         throw error
       })
+      const wasPresent = runOf(peerId) !== null
       const isSynced = peerId !== selfPeerId && (await sync(peerId))
       this.#note(contact, peerId, [address, ...places])
       if (peerId === selfPeerId) return false
@@ -153,7 +162,12 @@ export class Visits {
         ? `joined through ${kind} ${address}`
         : `${kind} ${address} answered the dial but not the sync`
       // A node that is stopping answers too.
-      const isNews = runOf(peerId) !== null || (kind === 'seed' && !manner.seeksStrangers)
+      const isPresent = runOf(peerId) !== null
+      // A starting node may hear from its seed a moment before its own dial succeeds.
+      const isStranger = !wasPresent || (this.#joins === 0 && !manner.seeksStrangers)
+      const isJoin = isSynced && isPresent && isStranger && this.#joins === manner.joinsBefore
+      if (isJoin) this.#joins++
+      const isNews = isSynced ? isJoin : isPresent || (kind === 'seed' && !manner.seeksStrangers)
       log[isNews ? 'info' : 'debug']({ seed: address, peerId }, what)
       if (isSynced) this.counters.doorsAnswered++
       return isSynced

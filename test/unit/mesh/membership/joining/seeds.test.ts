@@ -190,6 +190,22 @@ describe('a node that is alone', () => {
     ])
   })
 
+  it('logs one join, however many addresses answer and however often', async () => {
+    // A peer on probation is present, but not alive, so the node keeps visiting its seeds.
+    const { seeds, pass, log, synced } = setUp({
+      seeds: ['s1', 's2'],
+      remembered: ['a', 'b'],
+      listening: { s1: 'a', s2: 'b', 'at-a': 'a', 'at-b': 'b' },
+      alive: 0,
+    })
+    await seeds.join()
+    await pass(10_000)
+    expect(synced.length).toBeGreaterThan(4)
+    expect(log.lines.filter((line) => line.startsWith('info'))).toEqual([
+      'info joined through seed s1',
+    ])
+  })
+
   it('stops retrying when it is stopped', async () => {
     const { seeds, dialled, pass, clock } = setUp({ seeds: ['s1'] })
     await seeds.join()
