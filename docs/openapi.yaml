@@ -1719,6 +1719,7 @@ components:
         denied: { type: boolean }
         probationUntilWallMs: { type: [number, 'null'] }
         probationReason: { type: string }
+        mayHang: { type: boolean }
         sharedBy: { type: array, items: { type: string } }
         flapping: { type: boolean }
         removedBy: { type: [string, 'null'] }

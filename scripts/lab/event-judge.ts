@@ -47,11 +47,12 @@ type MemberReport = Extract<Report, { about: number }>
 const FRESH_MS = 1_000
 /** Greatest age of news that a node may pass on: other nodes need this long to notice a fault. */
 const NEWS_MS = 30_000
-/** A member that is away for this long during its probation has not been well. */
-const UNWELL_MS = 12_000
+/** An absence of this length must restart a probation. */
+const UNWELL_MS = 15_000
 const PROBATION_MS_MAX = 60_000
-/** A freeze of this length must be reported. The reported length may be short by less than this. */
+/** A freeze of this length must be reported, with a length that is right within STALL_ERROR_MS. */
 const STALL_MS = 5_000
+const STALL_ERROR_MS = 2_000
 /** Time within which a due report must appear. */
 const PROMPT_MS = 10_000
 
@@ -205,15 +206,15 @@ export class EventJudge {
     }
     if (what === 'probation-over') {
       const dueMs = atMs + STALL_MS
-      const isCalm = (host: number): boolean => !this.#had(host, ANY, atMs + 1, dueMs)
       const keeper = this.#lives.find(
         (other) =>
           other === this.#lifeAt(other.host, dueMs) &&
-          isCalm(other.host) &&
+          // A host that was cut off may have declared a failure that the node has not heard of.
+          !this.#had(other.host, ANY, atMs - PROBATION_MS_MAX, dueMs) &&
           keepsOut(other, by, atMs) &&
           keepsOut(other, by, dueMs),
       )
-      const isFalse = keeper !== undefined && dueMs <= nowMs && isCalm(by)
+      const isFalse = keeper !== undefined && dueMs <= nowMs && !this.#had(by, ANY, atMs + 1, dueMs)
       return isFalse ? `host ${keeper.host} still kept it out` : null
     }
     const before = life.reports.slice(0, life.reports.indexOf(report))
@@ -230,16 +231,13 @@ export class EventJudge {
       const frozenMs = untilMs - fromMs
       const dueMs = untilMs + FRESH_MS
       if (frozenMs < STALL_MS || dueMs > nowMs || this.#lifeAt(host, fromMs) !== life) return []
-      // A node that misses answers probes less often, and so notices less of a stall.
       const isExcused =
-        this.#lifeAt(host, dueMs) !== life ||
-        this.#had(host, AWAY, untilMs + 1, dueMs) ||
-        this.#had(host, ['impaired'], fromMs - NEWS_MS, fromMs)
+        this.#lifeAt(host, dueMs) !== life || this.#had(host, AWAY, untilMs + 1, dueMs)
       const isRight = (report: Report): boolean =>
         report.what === 'stalled' &&
         report.atMs >= untilMs &&
         report.atMs <= dueMs &&
-        Math.abs(report.forMs - frozenMs) < STALL_MS
+        Math.abs(report.forMs - frozenMs) < STALL_ERROR_MS
       const count = reports.filter(isRight).length
       if (count === 1 || isExcused) return []
       const stall = `${Math.round(frozenMs)} ms until ${(untilMs / 1000).toFixed(1)} s`
@@ -287,7 +285,7 @@ function keepsOut(life: Life, host: number, atMs: number): boolean {
   return what === 'failed' || what === 'returning'
 }
 
-/** Translates a member event. Returns null for one that claims nothing, such as a changed record. */
+/** Translates a member event. Returns null for one that claims nothing, such as a new record. */
 export function claimOfEvent(
   { type, reason }: { readonly type: string; readonly reason: string },
   about: number,

@@ -42,6 +42,7 @@ try {
     heal: ['a partition heals', membership('heal')],
     smoke: ['a short form of kill and join', membership('smoke')],
     deployed: ['nodes with the documented configuration fail', membership('deployed')],
+    events: ['a member freezes, loses a link and dies: are the logs true?', membership('events')],
     large: ['100 nodes', lab('./large/main.ts')],
     restarts: ['hosts restart in overlapping turns', lab('./restarts.ts')],
     visitors: ['application nodes come and go', lab('./visitors/main.ts')],

@@ -147,6 +147,7 @@ export class MemberViews {
       stateSinceWallMs: wallOf(clock, stateSinceMs),
       suspectedBy: suspectedBy.map(nameOf),
       ...(member.isDispensable && { isDispensable: true }),
+      ...(member.mayHang && { mayHang: true }),
       status: health.assess(member).status,
       latency: latency !== null && latency.samples > 0 ? latency : null,
       nameConflict: names.isContested(record.name),

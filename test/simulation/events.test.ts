@@ -4,7 +4,10 @@ import { createRandom, randomInteger } from '../../src/base/core/random.ts'
 import { SimulatedMesh } from './mesh.ts'
 import { scenario } from './scenario.ts'
 
-const SEEDS = Array.from({ length: Number(process.env['SIM_SEEDS'] ?? 12) }, (_, at) => at + 1)
+/** Each of these once showed a wrong event. `SIM_SEEDS=1000` runs the first thousand instead. */
+const TELLING_SEEDS = [7, 17, 38, 43, 59, 63, 206, 240, 283, 304, 397, 527, 570, 798, 991]
+const count = Number(process.env['SIM_SEEDS'] ?? 0)
+const SEEDS = count === 0 ? TELLING_SEEDS : Array.from({ length: count }, (_, at) => at + 1)
 
 function joined(nodes: number, seed: number): SimulatedMesh {
   const gossipsub = { delayMs: 10, lossRatio: 0.02 }

@@ -259,7 +259,10 @@ export class Shells {
           effect.event.reason,
         )
         this.#deps.onEvent(node.index, effect.event)
-        this.#report(node, claimOfEvent(effect.event, this.#deps.indexOf(effect.event.record.peerId)))
+        this.#report(
+          node,
+          claimOfEvent(effect.event, this.#deps.indexOf(effect.event.record.peerId)),
+        )
         this.#tellMonitor(node, effect.event)
         break
       case 'announce':

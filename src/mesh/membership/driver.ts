@@ -28,6 +28,7 @@ import { PACKET_OVERHEAD_BYTES, updateBytes } from './core/gossip/dissemination.
 import { BrokenLeaves } from './broken-leaves.ts'
 import { countRecipients, relayVerdict } from './relaying.ts'
 import { permittedUpdates } from './access/removals.ts'
+import { logStall } from './stall-log.ts'
 import { SyncDriver, type SyncDriverDeps } from './sync.ts'
 import { pause, wallOf } from '../../base/time/clock.ts'
 import { probationReason, seconds } from './core/members/event-reasons.ts'
@@ -355,6 +356,9 @@ export class MembershipDriver {
           break
         case 'probation':
           this.#logProbation()
+          break
+        case 'stalled':
+          logStall(this.#deps.log, effect.forMs)
           break
       }
     }

@@ -97,6 +97,8 @@ export interface MemberView {
   readonly probationUntilWallMs: number | null
   /** Present during a probation: why the member had failed. */
   readonly probationReason?: string
+  /** Present for a failed member whose process may still exist, but hangs. */
+  readonly mayHang?: true
   /** Present while two processes use the member's identity: the `host:port` of each. */
   readonly sharedBy?: readonly string[]
   /** True when the member fails and returns repeatedly. */

@@ -21,7 +21,7 @@ export function agreementSignals(
   members: readonly MemberView[],
 ): Signal[] {
   const { coordination, etcd, tokenProblem: detail } = status
-  const signals = [leaderSignal(status)]
+  const signals = [leaderSignal(status, members)]
   if (detail !== undefined) {
     const advice = lacksAgreement(status) && { remedy: AGREEMENT_FIRST }
     signals.push({ rule: 'leasesRefused', node, value: 1, detail, ...advice })
@@ -30,7 +30,10 @@ export function agreementSignals(
   return signals
 }
 
-function leaderSignal({ coordination, etcd }: AgreementStatus): Signal {
+function leaderSignal(
+  { coordination, etcd }: AgreementStatus,
+  members: readonly MemberView[],
+): Signal {
   const rule = 'noLeader'
   if (etcd?.problem) {
     const remedy = `${CONSEQUENCE} Repair etcd at ${etcd.server}, and check it: rdb coordination:status.`
@@ -50,17 +53,17 @@ function leaderSignal({ coordination, etcd }: AgreementStatus): Signal {
     rule,
     value: 1,
     detail: `the coordination group has no leader, and ${causes.join(', and ') || 'its voters are up'}`,
-    remedy: `${CONSEQUENCE} ${leaderAdvice(coordination)}`,
+    remedy: `${CONSEQUENCE} ${leaderAdvice(coordination, members)}`,
   }
 }
 
-function leaderAdvice(group: GroupView): string {
+function leaderAdvice(group: GroupView, members: readonly MemberView[]): string {
   if (group.spareVoters >= 0)
     return 'An election takes seconds. If this lasts, check the network: rdb reachability --mesh.'
   const { up, down, failing, restored } = namesByState(group)
   const steps = [
     ...(failing.length > 0 ? [`Free or repair the disk of ${listOfNames(failing)}.`] : []),
-    ...(down.length > 0 ? [startAdvice(down)] : []),
+    ...(down.length > 0 ? [startAdvice(down, members)] : []),
   ]
   if (up.length + failing.length >= majorityOf(group.voters.length)) return steps.join(' ')
   // Every member names the same node, because two recoveries would make two groups.
@@ -95,7 +98,7 @@ function voterSignals({ voters }: GroupView, members: readonly MemberView[]): Si
     if (isUp || (problem === undefined && state !== 'left')) return []
     const signal = { rule: 'voterDown', subject: name, node: name, value: 1 } as const
     return problem === undefined
-      ? [{ ...signal, detail: 'it does not run', remedy: startOrRemoveAdvice([name]) }]
+      ? [{ ...signal, detail: 'it does not run', remedy: startOrRemoveAdvice([name], members) }]
       : [{ ...signal, detail: problem }]
   })
 }

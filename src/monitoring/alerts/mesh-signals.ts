@@ -107,7 +107,7 @@ export function quorumAdvice(members: readonly MemberView[], count?: QuorumCount
     .filter(isExpected)
     .filter(isDown)
     .map(({ name }) => name)
-  return down.length === 0 ? ALERT_RULES.quorum.remedy : startOrRemoveAdvice(down)
+  return down.length === 0 ? ALERT_RULES.quorum.remedy : startOrRemoveAdvice(down, members)
 }
 
 /** A failed member on probation answers again, and can be neither started nor removed. */
@@ -131,7 +131,7 @@ function stopSignal(
     node: name,
     value: 1,
     detail: `it holds a copy of ${listOfNames(record.databases.map((offer) => offer.name))}`,
-    remedy: startOrRemoveAdvice([name]),
+    remedy: startOrRemoveAdvice([name], []),
     sinceMs: monotonicOf(stateSinceWallMs),
   }
 }
@@ -147,7 +147,7 @@ function failureSignal(member: MemberView, { events, monotonicOf }: MeshFacts): 
     node: name,
     value: 1,
     detail: event?.reason ?? '',
-    ...(isDown(member) && { remedy: startOrRemoveAdvice([name]) }),
+    ...(isDown(member) && { remedy: startOrRemoveAdvice([name], [member]) }),
     sinceMs: monotonicOf(stateSinceWallMs),
   }
 }
@@ -190,7 +190,7 @@ function databaseSignal(
   const holder = unready[0] ?? lost[0] ?? 'NAME'
   const remedy =
     down.length > 0
-      ? startAdvice(down)
+      ? startAdvice(down, members)
       : `Its node knows why. On ${holder}: rdb doctor --node ${holder}.`
   const signal = { subject: database, value: 1, remedy, ...sinceMs }
   if (ready.length === 0)

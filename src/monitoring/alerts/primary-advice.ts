@@ -27,7 +27,7 @@ export function primaryAdvice(
   const succession = successionAdvice(database, facts)
   return state === 'removed'
     ? succession
-    : `${startAdvice([node])} If it is gone for good, another copy must take the writes. ${succession}`
+    : `${startAdvice([node], facts.members)} If it is gone for good, another copy must take the writes. ${succession}`
 }
 
 function successionAdvice(database: string, { members, databases, status }: Facts): string {

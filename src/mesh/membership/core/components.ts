@@ -61,8 +61,13 @@ export class Components {
     this.outbox = outbox
     this.pings = pings
     this.own = new OwnRecord(shared, outbox, deps)
-    this.prober = new Prober(shared, outbox, pings, (nowMs, probe) => {
-      this.findings.handleUnreachable(nowMs, probe)
+    this.prober = new Prober(shared, outbox, pings, {
+      onUnreachable: (nowMs, probe) => {
+        this.findings.handleUnreachable(nowMs, probe)
+      },
+      onProbationPassed: (nowMs, target) => {
+        this.lifecycle.endProbation(nowMs, target)
+      },
     })
     this.relays = new Relays(shared, outbox, pings)
     this.watches = new Watches(shared, outbox, pings, {
@@ -71,6 +76,9 @@ export class Components {
       },
       onAgreed: (nowMs, finding, confirmedBy) => {
         this.findings.handleAgreed(nowMs, finding, confirmedBy)
+      },
+      onOverdue: (nowMs, subject) => {
+        this.findings.failProbation(nowMs, subject)
       },
       onHung: (nowMs, watch) => {
         this.findings.handleHung(nowMs, watch)

@@ -39,6 +39,8 @@ export class Inbox {
       counters.gossipPacketsReceived++
     if (isJudging && features.observers)
       for (const report of reports.slice(0, REPORTS_MAX)) this.#handleReport(nowMs, from, report)
+    if (updates.some((update) => update.kind === 'failed' && update.peerId === selfId))
+      shared.ownProbation.handleVerdict(nowMs, from)
     const hasNote = probe?.kind === 'ping' || probe?.kind === 'ack'
     if (
       hasNote &&

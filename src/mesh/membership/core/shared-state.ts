@@ -26,6 +26,7 @@ export type Phase = 'created' | 'joining' | 'alive' | 'left' | 'stopped'
 /** Names of deadlines. A colon precedes a ping's sequence number or a PeerId. */
 export type DeadlineName =
   | 'period'
+  | 'pulse'
   | 'gossip'
   | 'batch'
   | 'reconnect'
@@ -145,10 +146,12 @@ export class SharedState {
 
   /** True when this node has heard nobody for a while, so it is this node that is cut off. */
   isIsolated(nowMs: number): boolean {
+    // After a stall, a caller may ask before the overdue deadlines have revealed it.
+    const ranUntilMs = Math.min(nowMs, this.deadlines.nextMs() ?? nowMs)
     return (
       this.isJudging &&
       this.table.active.size > 0 &&
-      this.isolation.isSilent(nowMs, this.counters.pingsSent)
+      this.isolation.isSilent(ranUntilMs, this.counters.pingsSent)
     )
   }
 

@@ -47,7 +47,7 @@ export class Timeouts {
     const { deadlines, features, options, isJudging } = this.#components.shared
     const lateMs = nowMs - (deadlines.nextMs() ?? Infinity)
     if (features.stallGuard && isJudging && lateMs > options.stallToleranceMs)
-      this.#recoverFromStall(nowMs)
+      this.#recoverFromStall(nowMs, lateMs)
     for (const name of deadlines.takeAllDue(nowMs)) this.#handle(nowMs, name)
   }
 
@@ -59,11 +59,15 @@ export class Timeouts {
       case 'period': {
         const periodMs = this.#inPhase(nowMs, Math.round)
         deadlines.set('period', periodMs + options.probeIntervalMs * health.intervalMultiplier)
+        this.#setPulse(periodMs)
         prober.probeNext(nowMs, periodMs + this.#wallOffsetMs)
         lifecycle.forgetApplications(nowMs)
         shared.reviewStandIns(nowMs)
         break
       }
+      case 'pulse':
+        this.#setPulse(this.#inPhase(nowMs, Math.round))
+        break
       case 'gossip':
         this.#gossip(nowMs)
         break
@@ -93,7 +97,7 @@ export class Timeouts {
         findings.expireSuspicion(nowMs, subject)
         break
       case 'probation':
-        lifecycle.endProbation(nowMs, subject)
+        findings.checkProbation(nowMs, subject)
         break
       case 'settle':
         lifecycle.settle(nowMs, subject)
@@ -105,6 +109,13 @@ export class Timeouts {
         lifecycle.forget(nowMs, subject)
         break
     }
+  }
+
+  /** Only a late deadline shows a stall, so a node that probes less often sets one a period. */
+  #setPulse(fromMs: number): void {
+    const { deadlines, options } = this.#components.shared
+    const atMs = fromMs + options.probeIntervalMs
+    if (atMs < (deadlines.atMs('period') ?? 0)) deadlines.set('pulse', atMs)
   }
 
   /** Rounds a time to one at which this node probes. */
@@ -162,10 +173,13 @@ export class Timeouts {
    * waiting unread in its socket. Probes and watches start anew, and suspicions about to expire get
    * one more period.
    */
-  #recoverFromStall(nowMs: number): void {
+  #recoverFromStall(nowMs: number, lateMs: number): void {
     const { shared, prober, watches } = this.#components
     const { counters, health, options, table, deadlines } = shared
     counters.stalls++
+    shared.emit({ kind: 'stalled', forMs: lateMs })
+    shared.isolation.handleStall(nowMs, lateMs, counters.pingsSent)
+    shared.ownProbation.ignoreNotesUntil(nowMs + options.ackTimeoutMs)
     health.add(1)
     prober.restartAfterStall(nowMs)
     watches.restartAfterStall(nowMs)

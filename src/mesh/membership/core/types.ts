@@ -240,6 +240,8 @@ export interface Member {
   readonly probationUntilMs: number | null
   /** Present during a probation: the evidence of the failure that it follows. */
   readonly probationFor?: Evidence
+  /** Present for a failed member whose process may still exist, but hangs. */
+  readonly mayHang?: true
   /** True if the member fails and returns repeatedly; see flap-damping.ts. */
   readonly flapping: boolean
   /** The node where an operator removed the member, which then counts as left. */
@@ -371,6 +373,8 @@ export type MembershipEffect =
   | { readonly kind: 'twin'; readonly record: MemberRecord }
   /** This node's own probation has begun, begun anew, or ended. */
   | { readonly kind: 'probation' }
+  /** This node's timers ran late by `forMs`, so its process stood still for at least that long. */
+  | { readonly kind: 'stalled'; readonly forMs: number }
 
 /** The state that the server behind a copy reports. */
 export interface ServerReport {

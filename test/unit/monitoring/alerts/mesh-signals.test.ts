@@ -162,3 +162,17 @@ describe('meshSignals', () => {
     expect(reported([...lost, later], [], partition)).toEqual(['memberFailed d (d)'])
   })
 })
+
+it('does not advise rdb restart alone for a member that may be frozen', () => {
+  const remedies = meshSignals({
+    status: { databases: [] },
+    members: [member('a', 'alive', []), member('b', 'failed', [{}], { mayHang: true })],
+    databases: [],
+    events: [],
+    partition: null,
+    monotonicOf: (wallMs) => wallMs,
+  }).map(({ remedy }) => remedy)
+  expect(remedies).toHaveLength(2)
+  for (const remedy of remedies)
+    expect(remedy).toMatch(/^b may be frozen.*rdb doctor --node b.*kill -KILL PID.*rdb restart/)
+})

@@ -10,8 +10,9 @@ import type { Coordinate } from '../../../latency/core/coordinate.ts'
 import { isActive, type MemberEntry } from '../members/member-table.ts'
 import type { MembershipOptions } from '../options.ts'
 import type { SharedState } from '../shared-state.ts'
+import type { Path } from '../types.ts'
 import { DirectLoss } from './direct-loss.ts'
-import { PathTracker, type PathChange, pathChangeEvent } from './paths.ts'
+import { DEGRADED_AFTER_MIN, PathTracker, type PathChange, pathChangeEvent } from './paths.ts'
 
 /** Periods for which a ping counts in this node's own loss. */
 const LOSS_WINDOW_PERIODS = 10
@@ -72,11 +73,34 @@ export class DirectPings {
     this.reportPath(nowMs, target, this.paths.noteLost(nowMs, peerId, lossRatio))
   }
 
-  /** Reports a path that broke or was restored, if the member is still up. */
+  /** Reports a path that differs from the last report of it, if the member is still up. */
   reportPath(nowMs: number, target: MemberEntry, change: PathChange | null): void {
-    const event = change === null || !isActive(target) ? null : pathChangeEvent(change)
+    const path = this.paths.path(target.peerId)
+    if (path === undefined || !isActive(target)) return
+    const to = change?.to ?? path.finding
+    const event =
+      to === target.reportedPath ? null : pathChangeEvent({ from: target.reportedPath, to })
     if (event === null) return
     const { type, reason } = event
+    const isCurrent =
+      type === 'path-restored' ? path.lastAckMs === nowMs : this.#isPathToBlame(nowMs, target, path)
+    if (!isCurrent) return
+    target.reportedPath = to
     this.#shared.emitEvent(nowMs, type, target, { from: this.#shared.selfId, reason })
+  }
+
+  /**
+   * Whether pings are being lost although the member runs. The losses of a member that has just
+   * stopped, or has just woken up, say nothing about its path.
+   */
+  #isPathToBlame(nowMs: number, { state, stateSinceMs }: MemberEntry, path: Path): boolean {
+    const sinceMs = nowMs - this.#shared.options.probeIntervalMs
+    const signsMs = [path.lastHeardMs, path.lastIndirectMs, path.lastStreamMs]
+    return (
+      state === 'alive' &&
+      stateSinceMs <= sinceMs &&
+      path.lostInARow >= DEGRADED_AFTER_MIN &&
+      signsMs.some((atMs) => atMs !== null && atMs > sinceMs)
+    )
   }
 }

@@ -46,6 +46,9 @@ export class Findings {
       reason: unreachableReason({ evidence, ackTimeoutMs, helpers: helpers.length, nacks }),
       announces: 'at-once',
     })
+    // Nobody passes on the accusation of a node on probation, so only a ping can tell the suspect.
+    if (target.suspicion !== null && this.#deps.shared.ownProbation.at(nowMs) !== null)
+      this.#deps.prober.startLater(nowMs, target, 'probe')
   }
 
   /** Accuses a member that this node, as an observer, found dead. */
@@ -108,6 +111,32 @@ export class Findings {
       probeStartedMs,
       // The suspicion expires everywhere at about the same time, so only its accusers announce it.
       announces: accusers.includes(selfId),
+    })
+  }
+
+  /**
+   * Probes a member whose probation has run out, once a period: only an answer readmits it. If it
+   * stays silent for the longest suspicion, its observers' verdict was lost, so it fails here.
+   */
+  checkProbation(nowMs: number, peerId: string): void {
+    const { table, deadlines, options } = this.#deps.shared
+    const entry = table.get(peerId)
+    if (entry === undefined || entry.probationUntilMs === null) return
+    // Counted in probes, so that a stall of this node does not pass for silence of the member.
+    if (++entry.probationProbes <= options.suspicionMultiplier * options.suspicionMaxMultiplier) {
+      deadlines.set(`probation:${peerId}`, nowMs + options.probeIntervalMs)
+      this.#deps.prober.startOnEvidence(nowMs, entry, 'probe')
+    } else this.failProbation(nowMs, entry)
+  }
+
+  /** Fails a silent member on probation by this node's word alone, which convinces nobody else. */
+  failProbation(nowMs: number, entry: MemberEntry): void {
+    this.#declare(nowMs, entry, {
+      evidence: 'probe',
+      suspectedBy: this.#deps.shared.selfId,
+      confirmedBy: [],
+      probeStartedMs: null,
+      announces: false,
     })
   }
 

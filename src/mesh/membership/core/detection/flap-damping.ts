@@ -24,8 +24,8 @@ export const PROBATION_MAX_MS = 300_000
 
 /**
  * Time for which a returned member must be healthy before it is readmitted: twice its absence, from
- * 5 s to 60 s, times its penalty where that exceeds 1, at most 5 min. A member that is down half of
- * the time is thus never readmitted.
+ * 5 s to 60 s, times `penalty` where that exceeds 1, at most 5 min. A member that is down half of
+ * the time is thus never readmitted. Pass a penalty only for a member that is flapping.
  */
 export function probationMs({
   awayMs,

@@ -67,15 +67,20 @@ export const ISOLATION_PINGS = 3
 /**
  * Detects that this node hears no member at all (extension). A node that is cut off notices the
  * silence of everybody long before its suspicions of all the others expire, and blames nobody while
- * it lasts.
+ * it lasts. Time in which the node itself stood still is no silence of the others.
  */
 export class IsolationDetector {
   readonly #isolationMs: number
+  readonly #graceMs: number
   #heardMs = 0
+  /** Time for which this node has stood still since `heardMs`. */
+  #stalledMs = 0
+  #graceUntilMs = -Infinity
   #pingsWhenHeard = 0
 
   constructor({ probeIntervalMs }: { readonly probeIntervalMs: number }) {
     this.#isolationMs = ISOLATION_PERIODS * probeIntervalMs
+    this.#graceMs = probeIntervalMs
   }
 
   /** Time of the last message from any member. */
@@ -86,12 +91,23 @@ export class IsolationDetector {
   /** `pingsSent`: the node's total so far. */
   note(nowMs: number, pingsSent: number): void {
     this.#heardMs = nowMs
+    this.#stalledMs = 0
     this.#pingsWhenHeard = pingsSent
   }
 
+  /** A node that was not cut off before its stall gets a period to read its socket. */
+  handleStall(nowMs: number, stalledMs: number, pingsSent: number): void {
+    this.#stalledMs += stalledMs
+    if (!this.#isSilenceLong(nowMs, pingsSent)) this.#graceUntilMs = nowMs + this.#graceMs
+  }
+
   isSilent(nowMs: number, pingsSent: number): boolean {
+    return nowMs >= this.#graceUntilMs && this.#isSilenceLong(nowMs, pingsSent)
+  }
+
+  #isSilenceLong(nowMs: number, pingsSent: number): boolean {
     return (
-      nowMs - this.#heardMs >= this.#isolationMs &&
+      nowMs - this.#heardMs - this.#stalledMs >= this.#isolationMs &&
       pingsSent - this.#pingsWhenHeard >= ISOLATION_PINGS
     )
   }

@@ -22,6 +22,7 @@
  * - Evidence against a member, such as a closed connection, starts a probe out of turn. Members
  *   that this node does not observe are probed one to two ack timeouts later, if they still count
  *   as alive, so that a crash costs K pings and not N. If there are many, they are spread further.
+ * - A member is also probed at the end of its probation, and any kind of answer readmits it.
  */
 import type { Coordinate } from '../../../latency/core/coordinate.ts'
 import type { Outbox } from '../gossip/outbox.ts'
@@ -51,11 +52,18 @@ export interface RunningProbe {
   isStreamPinged: boolean
 }
 
+export interface ProbeListener {
+  /** Called when a probe ends without any ack. */
+  readonly onUnreachable: (nowMs: number, probe: RunningProbe) => void
+  /** Called when a member answers at the end of its probation. */
+  readonly onProbationPassed: (nowMs: number, target: MemberEntry) => void
+}
+
 export class Prober {
   readonly #shared: SharedState
   readonly #outbox: Outbox
   readonly #pings: DirectPings
-  readonly #onUnreachable: (nowMs: number, probe: RunningProbe) => void
+  readonly #listener: ProbeListener
   readonly #schedule: ProbeSchedule
   readonly #ring = new ProbeRing()
   readonly #bySequence = new Map<number, RunningProbe>()
@@ -66,16 +74,11 @@ export class Prober {
   readonly #postponed = new Map<string, Evidence>()
   #evidenceProbes = 0
 
-  constructor(
-    shared: SharedState,
-    outbox: Outbox,
-    pings: DirectPings,
-    onUnreachable: (nowMs: number, probe: RunningProbe) => void,
-  ) {
+  constructor(shared: SharedState, outbox: Outbox, pings: DirectPings, listener: ProbeListener) {
     this.#shared = shared
     this.#outbox = outbox
     this.#pings = pings
-    this.#onUnreachable = onUnreachable
+    this.#listener = listener
     this.#schedule = new ProbeSchedule({ peerId: shared.selfId, hash: hashPeerId(shared.selfId) })
   }
 
@@ -159,6 +162,7 @@ export class Prober {
     if (probe?.target.peerId !== peerId || !probe.isStreamPinged) return
     this.#shared.counters.streamAcks++
     probe.phase = 'answered'
+    this.#passProbation(nowMs, probe)
   }
 
   handleAck(nowMs: number, from: string, sequence: number, coordinate: Coordinate | null): void {
@@ -169,11 +173,13 @@ export class Prober {
       this.#pings.noteAnswered(nowMs, probe.target, nowMs - probe.startedMs, coordinate)
       health.add(-1)
       this.#remove(nowMs, probe)
+      this.#passProbation(nowMs, probe)
     } else if (probe?.helpers.includes(from) === true) {
       if (probe.phase === 'indirect') counters.indirectAcks++
       probe.phase = 'answered'
       const { target } = probe
       this.#pings.reportPath(nowMs, target, this.#pings.paths.noteIndirect(nowMs, target.peerId))
+      this.#passProbation(nowMs, probe)
     } else counters.answersUnexpected++
   }
 
@@ -258,9 +264,15 @@ export class Prober {
         this.startOnEvidence(nowMs, target, 'probe')
       return
     }
+    // The silence of a member on probation is no surprise, and says nothing about this node.
+    if (!isActive(target)) return
     // A nack shows that this node can hear. Each silent helper worsens its local health.
     health.add(features.nacks && helpers.length > 0 ? helpers.length - nacks : 1)
-    this.#onUnreachable(nowMs, probe)
+    this.#listener.onUnreachable(nowMs, probe)
+  }
+
+  #passProbation(nowMs: number, { target }: RunningProbe): void {
+    if (isProbationDue(nowMs, target)) this.#listener.onProbationPassed(nowMs, target)
   }
 
   #remove(nowMs: number, { sequence, target, evidence }: RunningProbe): void {
@@ -278,8 +290,12 @@ export class Prober {
       if (this.#evidenceProbes >= options.evidenceProbesMax) return
       this.#waiting.delete(peerId)
       const target = table.get(peerId)
-      if (target !== undefined && isActive(target) && !this.#byTarget.has(peerId))
-        this.#start(nowMs, target, evidence)
+      if (target === undefined || this.#byTarget.has(peerId)) continue
+      if (isActive(target) || isProbationDue(nowMs, target)) this.#start(nowMs, target, evidence)
     }
   }
+}
+
+function isProbationDue(nowMs: number, { probationUntilMs }: MemberEntry): boolean {
+  return probationUntilMs !== null && nowMs >= probationUntilMs
 }

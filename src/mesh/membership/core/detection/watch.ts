@@ -8,7 +8,8 @@
  *   the watch began, and `silentPings` in a row went unanswered.
  * - dead, `probe`: the host accepts connections, but the process hangs. The pings went unanswered
  *   as for `silent`, the subject has not refuted its suspicion for `hungAfterMs`, and it was not
- *   busy before.
+ *   busy before. A member on probation is never a suspect, and must be silent for
+ *   `hungOnProbationAfterMs` instead.
  * - lossy: of the last n pings at least max(LOSS_RATIO_MIN, r + max(LOSS_MARGIN, LOSS_DEVIATIONS ·
  *   σ)) were lost, and some were answered or the host is silent.
  * - well: some of the last pings were answered, the latest among them.
@@ -70,6 +71,8 @@ export interface WatchContext {
   readonly hearsOthers: boolean
   /** Silence after which a suspect counts as hung, although its host accepts connections. */
   readonly hungAfterMs: number
+  /** The same for a member on probation: as long as a probe and the shortest suspicion take. */
+  readonly hungOnProbationAfterMs: number
 }
 
 export class Watch {
@@ -94,6 +97,8 @@ export class Watch {
   heardMs: number
   /** True if the subject was pinged over its connection since its last sign of life. */
   isStreamPinged = false
+  /** A member on probation has until then to answer that ping. */
+  streamGraceUntilMs = -Infinity
   /** True once a stall of this node has voided the pings. */
   hasRestarted = false
   nextPingMs: number
@@ -164,13 +169,28 @@ export class Watch {
   }
 
   /**
-   * Returns when the subject counts as hung if it stays silent: never for one that is not a
-   * suspect, nor for a busy one, which keeps its whole suspicion time.
+   * Returns when the subject counts as hung if it stays silent: never for one that is alive, nor
+   * for a busy suspect, which keeps its whole suspicion time.
    */
-  hungAtMs({ hungAfterMs }: Pick<WatchContext, 'hungAfterMs'>): number {
-    const { suspicion, busyUntilMs } = this.subject
+  hungAtMs({ hungAfterMs, hungOnProbationAfterMs }: WatchContext): number {
+    const { suspicion, busyUntilMs, probationUntilMs } = this.subject
+    if (probationUntilMs !== null)
+      return Math.max(this.silentSinceMs + hungOnProbationAfterMs, this.streamGraceUntilMs)
     if (suspicion === null || suspicion.startedMs < busyUntilMs) return Infinity
     return Math.max(suspicion.startedMs, this.silentSinceMs) + hungAfterMs
+  }
+
+  /**
+   * Whether a member on probation was hung or dead for twice the time in which its observers should
+   * agree. No suspicion expires for such a member, so this observer then decides alone.
+   */
+  isVerdictOverdue({ nowMs, hungOnProbationAfterMs }: WatchContext): boolean {
+    return (
+      this.subject.probationUntilMs !== null &&
+      (this.connect === 'refused' || (this.connect === 'open' && this.isStreamPinged)) &&
+      this.lostInARow >= SILENT_PINGS_MIN &&
+      nowMs >= Math.max(this.silentSinceMs + 2 * hungOnProbationAfterMs, this.streamGraceUntilMs)
+    )
   }
 
   /** Unanswered pings in a row that are this observer's part in finding a silent host. */

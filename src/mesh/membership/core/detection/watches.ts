@@ -38,6 +38,7 @@ import type { SharedState } from '../shared-state.ts'
 import type { Evidence, Report } from '../types.ts'
 import { ackTimeoutMs, type DirectPings } from './direct-pings.ts'
 import { hashPeerId, observersOf } from './observers.ts'
+import { suspicionMinMs } from './suspicion.ts'
 import {
   type ConnectResult,
   FAST_PINGS,
@@ -138,6 +139,7 @@ export class Watches {
     if (ping !== undefined && ping.outcome !== 'answered') {
       ping.outcome = 'answered'
       watch.connects = 0
+      watch.isStreamPinged = false
       this.#shared.counters.acksReceived++
       this.#pings.noteAnswered(nowMs, watch.subject, nowMs - ping.sentMs, coordinate)
       this.#judge(nowMs, watch)
@@ -215,7 +217,9 @@ export class Watches {
     if (nowMs >= watch.nextCheckMs) {
       for (let lost = watch.takeLost(nowMs, this.#timeoutMs(watch)); lost > 0; lost--)
         this.#pings.noteLost(nowMs, watch.subject)
-      if (watch.connect === 'open' && watch.isUnheard) this.#connect(nowMs, watch)
+      // A probation is long, and the port's last answer may be from an earlier fault.
+      const isOutdated = watch.subject.probationUntilMs !== null && watch.connects === 0
+      if ((watch.connect === 'open' || isOutdated) && watch.isUnheard) this.#connect(nowMs, watch)
       this.#judge(nowMs, watch)
       if (this.#watches.get(peerId) !== watch) return
     }
@@ -254,6 +258,7 @@ export class Watches {
     for (const watch of this.#watches.values()) {
       if (watch.connect === 'refused' && watch.hasRestarted) continue
       watch.hasRestarted = true
+      watch.isStreamPinged = false
       for (const ping of watch.pings) this.#bySequence.delete(ping.sequence)
       watch.pings.length = 0
       watch.reported = null
@@ -389,6 +394,10 @@ export class Watches {
       hungAfterMs: features.hangs
         ? (options.suspicionMultiplier - HUNG_LEAD) * options.probeIntervalMs * health.multiplier
         : Infinity,
+      // Not scaled by local health: with no other member to probe, that would never recover.
+      hungOnProbationAfterMs: features.hangs
+        ? suspicionMinMs(options, table.active.size + 2) + HUNG_LEAD * options.probeIntervalMs
+        : Infinity,
     }
   }
 
@@ -399,7 +408,8 @@ export class Watches {
   #judge(nowMs: number, watch: Watch): void {
     const context = this.#context(nowMs, watch)
     const verdict = watch.verdict(context)
-    if (verdict === 'dead' || verdict === 'lossy') this.#judgeFault(nowMs, watch, verdict)
+    if (watch.isVerdictOverdue(context)) this.#listener.onOverdue(nowMs, watch.subject)
+    else if (verdict === 'dead' || verdict === 'lossy') this.#judgeFault(nowMs, watch, verdict)
     else if (verdict === null) {
       if (watch.connect === 'open' && watch.lostInARow >= SILENT_PINGS_MIN)
         this.#judgeHung(nowMs, watch, context)
@@ -416,6 +426,8 @@ export class Watches {
   #judgeHung(nowMs: number, watch: Watch, context: WatchContext): void {
     const { subject } = watch
     this.#listener.onHung(nowMs, watch)
+    if (!watch.isStreamPinged)
+      watch.streamGraceUntilMs = nowMs + this.#shared.options.probeIntervalMs
     const hungAtMs = watch.hungAtMs(context)
     if (hungAtMs === Infinity || hungAtMs <= nowMs || this.#watches.get(subject.peerId) !== watch)
       return
@@ -481,4 +493,6 @@ export interface WatchListener {
   readonly onAgreed: (nowMs: number, finding: Finding, confirmedBy: readonly string[]) => void
   /** Called when the subject answers no ping, but its host accepts connections. */
   readonly onHung: (nowMs: number, watch: Watch) => void
+  /** Called when a member on probation hangs or is dead, and its observers do not agree in time. */
+  readonly onOverdue: (nowMs: number, subject: MemberEntry) => void
 }

@@ -78,11 +78,12 @@ export function unreachableReason({
   return `${found}; ${waited}`
 }
 
-export function failureReason({
-  evidence,
-  suspicionMs,
-}: Pick<FailedUpdate, 'evidence' | 'suspicionMs'>): string {
-  return evidence === 'probe'
+export function failureReason(
+  { evidence, suspicionMs }: Pick<FailedUpdate, 'evidence' | 'suspicionMs'>,
+  isOnProbation = false,
+): string {
+  if (evidence === 'probe' && isOnProbation) return 'it stopped answering during its probation'
+  return evidence === 'probe' && suspicionMs > 0
     ? `it did not answer or refute the suspicion within ${seconds(suspicionMs)}`
     : EVIDENCE_REASONS[evidence]
 }

@@ -9,8 +9,9 @@
  *
  * Probation (extension). A failed member that answers again without a restart had a faulty path or
  * process, and is likely to fail again. Its observers watch it, and it is readmitted only after it
- * was healthy for max(PROBATION_PERIODS_MIN periods, `probationMs`). A new verdict starts that
- * time over, but does not make it longer: a member that is kept out harms nobody by failing.
+ * was healthy for max(PROBATION_PERIODS_MIN periods, `probationMs`), and has then answered a probe
+ * of this node. A new verdict starts that time over, but does not make it longer: a member that is
+ * kept out harms nobody by failing.
  * There is no probation for a member that left, that restarted and is not flapping, that this node
  * knows as failed only from another's table, or that failed during a partition or up to
  * PARTITION_LOOKBACK_MS before it was found. Syncs report a member on probation as alive, since a
@@ -135,6 +136,7 @@ export class Lifecycle {
     const { from, evidence, suspectedBy, probeMs, suspicionMs } = verdict
     const sinceMs = sinceProbeMs(nowMs, entry)
     const confirmedBy = verdict.confirmedBy.slice(0, CONFIRMERS_REPORTED_MAX)
+    const isOnProbation = entry.probationUntilMs !== null
     entry.accusers = [suspectedBy, ...confirmedBy]
     entry.awaySinceMs = entry.suspicion?.startedMs ?? nowMs
     entry.failedFor = evidence
@@ -142,7 +144,7 @@ export class Lifecycle {
     this.#makeTombstone(nowMs, entry, 'failed')
     this.#shared.emitEvent(nowMs, 'member-failed', entry, {
       from,
-      reason: failureReason(verdict),
+      reason: failureReason(verdict, isOnProbation),
       sinceProbeMs: sinceMs,
       evidence,
       suspectedBy,
@@ -190,11 +192,13 @@ export class Lifecycle {
     }
     if (entry.probationUntilMs !== null) return false
     const awayMs = nowMs - entry.awaySinceMs
+    const penalty = entry.flapping ? this.#flaps.penalty(nowMs, peerId) : 0
     const waitMs = (entry.probationMs ??= Math.max(
       PROBATION_PERIODS_MIN * options.probeIntervalMs,
-      probationMs({ awayMs, penalty: this.#flaps.penalty(nowMs, peerId) }),
+      probationMs({ awayMs, penalty }),
     ))
     entry.probationUntilMs = nowMs + waitMs
+    entry.probationProbes = 0
     entry.view = null
     deadlines.set(`probation:${peerId}`, nowMs + waitMs)
     this.#shared.emitEvent(nowMs, 'member-returning', entry, {
@@ -205,9 +209,10 @@ export class Lifecycle {
     return false
   }
 
-  endProbation(nowMs: number, peerId: string): void {
-    const entry = this.#shared.table.get(peerId)
-    if (entry === undefined || entry.probationUntilMs === null) return
+  /** Readmits a member that has answered at the end of its probation. */
+  endProbation(nowMs: number, entry: MemberEntry): void {
+    const { peerId } = entry
+    this.#shared.deadlines.delete(`probation:${peerId}`)
     entry.heardVerdict = null
     this.#readmit(nowMs, entry)
     this.#watches.drop(nowMs, peerId)

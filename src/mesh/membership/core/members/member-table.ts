@@ -12,6 +12,7 @@ import type {
   FailedUpdate,
   Member,
   MemberRecord,
+  PathFinding,
   SignedLeave,
   SignedRecord,
   MemberState,
@@ -47,6 +48,8 @@ export interface MemberEntry {
   probationUntilMs: number | null
   /** The length of its probation, from its first return until it is readmitted. */
   probationMs: number | null
+  /** Probes that were due since its probation ran out. */
+  probationProbes: number
   /** The evidence of its last failure. */
   failedFor: Evidence
   /** True if the member fails and returns repeatedly; see flap-damping.ts. */
@@ -55,6 +58,8 @@ export interface MemberEntry {
   busyUntilMs: number
   /** Time until which the member may be gone, because its connection has broken. */
   doubtedUntilMs: number
+  /** The path that the last event about it named. */
+  reportedPath: PathFinding
   /** Smoothed round trip and its mean deviation (RFC 6298 §2); null before the first sample. */
   rtt: { readonly smoothedMs: number; readonly deviationMs: number } | null
   /**
@@ -91,6 +96,11 @@ export function holdsCopy({ databases }: Pick<MemberRecord, 'databases'>): boole
 /** Whether an active member is suspected, or silent since its connection broke a moment ago. */
 export function isDoubted(nowMs: number, { state, doubtedUntilMs }: MemberEntry): boolean {
   return state === 'suspect' || nowMs < doubtedUntilMs
+}
+
+/** Whether a member failed by mere silence, without a sign that its process or host is gone. */
+function mayHang({ state, probationUntilMs, failedFor }: MemberEntry): boolean {
+  return state === 'failed' && probationUntilMs === null && failedFor === 'probe'
 }
 
 export class MemberPool {
@@ -213,10 +223,12 @@ export class MemberTable {
       cutOff: false,
       probationUntilMs: null,
       probationMs: null,
+      probationProbes: 0,
       failedFor: 'table',
       flapping: false,
       busyUntilMs: -Infinity,
       doubtedUntilMs: -Infinity,
+      reportedPath: 'unknown',
       rtt: null,
       silent: false,
       ringRound: -1,
@@ -250,6 +262,7 @@ export class MemberTable {
       suspectedBy: entry.suspicion === null ? entry.accusers : [...entry.suspicion.accusers],
       probationUntilMs: entry.probationUntilMs,
       ...(entry.probationUntilMs !== null && { probationFor: entry.failedFor }),
+      ...(mayHang(entry) && { mayHang: true }),
       flapping: entry.flapping,
       removedBy: entry.removedBy,
       wasMet: entry.wasMet,

@@ -17,11 +17,24 @@ export interface Probation {
 export class OwnProbation {
   readonly #notes = new RecentMap<string, Omit<Probation, 'by'>>(MEMBERS_MAX)
   #reportedUntilMs: number | null = null
+  #ignoredUntilMs = -Infinity
+
+  /** Datagrams that have waited in the socket during a stall have outdated notes. */
+  ignoreNotesUntil(untilMs: number): void {
+    this.#ignoredUntilMs = untilMs
+  }
+
+  /** A member has declared this node failed. Its probation there is broken off, and not passed. */
+  handleVerdict(nowMs: number, from: string): void {
+    this.#notes.delete(from)
+    if (this.at(nowMs) === null) this.#reportedUntilMs = null
+  }
 
   /**
    * Takes the note of a ping or an ack. Returns true if the probation has begun, anew, or ended.
    */
   handleProbe(nowMs: number, from: string, note: ProbationNote | undefined): boolean {
+    if (nowMs < this.#ignoredUntilMs) return false
     if (note === undefined && this.#reportedUntilMs === null) return false
     if (note === undefined) this.#notes.delete(from)
     else this.#notes.set(from, { untilMs: nowMs + note.leftMs, evidence: note.evidence })

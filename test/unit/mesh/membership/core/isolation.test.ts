@@ -21,6 +21,18 @@ it('an isolated node notices it before it declares the others failed', () => {
   expect(machine.isIsolated(25_001)).toBe(false)
 })
 
+it('a stall neither causes nor hides an isolation', () => {
+  const machine = createAlive(['a', 'b', 'c'])
+  advance(machine, 2_000)
+  expect(machine.isIsolated(30_000)).toBe(false)
+  expect(machine.handleTimeout(30_000)).toContainEqual(expect.objectContaining({ kind: 'stalled' }))
+  expect(machine.isIsolated(30_000)).toBe(false)
+  advance(machine, 35_000)
+  expect(machine.isIsolated(35_000)).toBe(true)
+  machine.handleTimeout(45_000)
+  expect(machine.isIsolated(45_000)).toBe(true)
+})
+
 it('a node without others is alone, not isolated', () => {
   const machine = createAlive([])
   advance(machine, 60_000)

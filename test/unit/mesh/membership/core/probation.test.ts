@@ -26,18 +26,16 @@ function failed(machine: Membership, nowMs = 0): void {
 }
 
 function run(machine: Membership, untilMs: number): ReturnType<typeof eventsIn> {
-  return eventsIn(
-    advance(machine, untilMs, (effect, nowMs) => {
-      if (isPing(effect))
-        machine.handlePacket(
-          nowMs,
-          effect.to,
-          packet({ kind: 'ack', sequence: effect.packet.probe.sequence }),
-        )
-      if (effect.kind === 'connect')
-        machine.handleConnect(nowMs, { peerId: effect.peerId, result: 'open' })
-    }).map(({ effect }) => effect),
-  )
+  const answered: MembershipEffect[] = []
+  const timed = advance(machine, untilMs, (effect, nowMs) => {
+    if (isPing(effect)) {
+      const ack = packet({ kind: 'ack', sequence: effect.packet.probe.sequence })
+      answered.push(...machine.handlePacket(nowMs, effect.to, ack))
+    }
+    if (effect.kind === 'connect')
+      machine.handleConnect(nowMs, { peerId: effect.peerId, result: 'open' })
+  })
+  return eventsIn([...timed.map(({ effect }) => effect), ...answered])
 }
 
 describe('coming back', () => {
@@ -117,6 +115,25 @@ describe('coming back', () => {
     expect(
       eventsIn(machine.handleUpdates(200_001, { from: 'b', updates: [recordUpdate('b', 3)] })),
     ).toMatchObject([{ type: 'member-returning' }])
+  })
+
+  it('a member that is silent at the end of its probation fails, even if no verdict arrives', () => {
+    const machine = createAlive(MEMBERS)
+    failed(machine)
+    machine.handleUpdates(1, { from: 'b', updates: [recordUpdate('b', 2)] })
+    run(machine, 29_000)
+    const effects = advance(machine, 90_000, (effect, nowMs) => {
+      if (isPing(effect) && effect.to !== 'b')
+        machine.handlePacket(
+          nowMs,
+          effect.to,
+          packet({ kind: 'ack', sequence: effect.packet.probe.sequence }),
+        )
+    })
+    expect(eventsIn(effects.map(({ effect }) => effect))).toMatchObject([
+      { type: 'member-failed', reason: 'it stopped answering during its probation' },
+    ])
+    expect(machine.member('b')).toMatchObject({ probationUntilMs: null, mayHang: true })
   })
 
   it('a suspicion does not change a member on probation', () => {
