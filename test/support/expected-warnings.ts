@@ -4,6 +4,7 @@ import { recordWarnings } from './processes/warnings.ts'
 
 /** The other tests keep the machine busy, and may stall a node for seconds. */
 const OF_A_BUSY_MACHINE = [
+  /^this node stalled for at least/,
   /^overloaded|^slow query|more slow queries|has not opened yet/,
   /^alert \w+: .*(?:CPU|memory|disk|slow|event loop|round trip|latency)/i,
   /suspect|does not answer pings|is degraded|is slow/,
