@@ -19,6 +19,7 @@ describe.skipIf(chromiumPath === null)('the activity on the dashboard', () => {
     await page.getByRole('radio', { name: '24 h' }).check()
     expect(page.url()).toMatch(/#\/\?range=24h$/)
     await page.locator('#chart-cpu .hint', { hasText: /^last 24 h$/ }).waitFor()
+    expect(await page.locator('#marks-legend li').allInnerTexts()).toEqual(['✕node failed'])
     await page.locator('#charts').focus()
     const area = await page.locator('#chart-cpu .u-over').boundingBox()
     await page.mouse.move((area?.x ?? 0) + (area?.width ?? 0) / 2, (area?.y ?? 0) + 20)
@@ -34,6 +35,28 @@ describe.skipIf(chromiumPath === null)('the activity on the dashboard', () => {
     await page.reload()
     await page.locator('#chart-cpu .hint', { hasText: /^last 24 h$/ }).waitFor()
     expect(problems).toEqual([])
+  })
+
+  it('does not say "no reads" while it forwards the reads of a folder', async () => {
+    const { page, server } = await dashboard.open(3)
+    const state = server.mesh.state.bind(server.mesh)
+    const rates = { queriesPerSecond: 8, forwardedPerSecond: 8, failedPerSecond: 0 }
+    server.mesh.state = (ms) => ({ ...state(ms), rates: { ...rates, replicaPercent: null } })
+    server.send('state', server.mesh.state(Date.now()))
+    await page.locator('#overview .figure', { hasText: /^Queries8/ }).waitFor()
+    expect(await page.locator('#overview').textContent()).toMatch(/Forwarded100/)
+  })
+
+  it.each([360, 700])('clips no table of a node at a width of %i', async (width) => {
+    const { page, server } = await dashboard.open(3, { width })
+    const { peerId = '', name = '' } = server.mesh.members[1] ?? {}
+    server.send('query', { ...server.mesh.query(Date.now()), executedBy: { peerId, name } })
+    await page.locator('#nodes').getByRole('link', { name }).click()
+    await page.getByRole('table', { name: 'Last queries to and from the node' }).waitFor()
+    const hidden = await page
+      .locator('.details .wide-table')
+      .evaluateAll((tables) => tables.map((table) => table.scrollWidth - table.clientWidth))
+    expect(hidden).toEqual([0, 0])
   })
 
   it('keeps an opened query in position, and counts new ones', async () => {

@@ -5,17 +5,19 @@ import { isUp } from './condition.ts'
 
 /**
  * Returns the databases whose writes the nodes had, by the names of their current primaries. Roles
- * show a move seconds before its event, and still when the event has left the list.
+ * show a move seconds before its event, and still when the event has left the list. A failover from
+ * before a node's present failure is no consequence of that failure.
  */
 export function movedWrites(
   lost: readonly LiveMemberView[],
   members: readonly LiveMemberView[],
   failovers: readonly FailoverEventView[],
 ): Map<string, string[]> {
-  const held = lost.flatMap(({ peerId, state, databases }) => [
+  const held = lost.flatMap(({ peerId, state, stateSinceWallMs, databases }) => [
     ...databases.filter(({ role }) => state === 'failed' && role !== 'replica'),
     ...failovers
       .filter((failover) => failover.peerId === peerId)
+      .filter((failover) => state !== 'failed' || failover.atWallMs >= stateSinceWallMs)
       .flatMap(({ moved }) => moved.filter(({ kind }) => kind === 'writes')),
   ])
   const others = members.filter((member) => isUp(member) && !lost.includes(member))

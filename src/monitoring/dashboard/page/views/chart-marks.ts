@@ -3,18 +3,32 @@
  */
 import type uPlot from 'uplot'
 import type { HistoryEventView } from '../../../history/views.ts'
+import { element } from './elements.ts'
 
 const looks: Readonly<
-  Record<HistoryEventView['kind'], { readonly sign: string; readonly colour: string }>
+  Record<HistoryEventView['kind'], Readonly<Record<'sign' | 'colour' | 'meaning', string>>>
 > = {
-  failed: { sign: '✕', colour: '--bad-text' },
-  alert: { sign: '!', colour: '--bad-text' },
-  drill: { sign: 'D', colour: '--warning-text' },
-  joined: { sign: '▲', colour: '--good-text' },
-  left: { sign: '–', colour: '--quiet' },
+  failed: { sign: '✕', colour: '--bad-text', meaning: 'node failed' },
+  alert: { sign: '!', colour: '--bad-text', meaning: 'alert fired' },
+  drill: { sign: 'D', colour: '--warning-text', meaning: 'drill started or ended' },
+  joined: { sign: '▲', colour: '--good-text', meaning: 'node joined or returned' },
+  left: { sign: '–', colour: '--quiet', meaning: 'node left' },
 }
 /** Distance below which two marks of a kind are one. */
 const nearPixels = 9
+
+/** Explains the kinds of marks that the events have. Hides the list if there are none. */
+export function drawMarkLegend(list: HTMLElement, events: readonly HistoryEventView[]): void {
+  const shown = Object.entries(looks).filter(([kind]) => events.some((one) => one.kind === kind))
+  list.hidden = shown.length === 0
+  list.replaceChildren(
+    ...shown.map(([, { sign, colour, meaning }]) => {
+      const mark = element('b', {}, sign)
+      mark.style.color = `var(${colour})`
+      return element('li', {}, mark, meaning)
+    }),
+  )
+}
 
 export function drawMarks(
   plot: uPlot,

@@ -16,6 +16,7 @@ import { eventsNear, recordedLines } from '../state/recorded-lines.ts'
 import { hrefOf } from '../state/route.ts'
 import type { View } from '../state/store.ts'
 import { Chart, type ChartContent, type ChartLook } from './chart.ts'
+import { drawMarkLegend } from './chart-marks.ts'
 import { byId, element, setText } from './elements.ts'
 import { formatClock, formatMoment, formatMs, formatPercent, formatRate } from './format.ts'
 
@@ -172,6 +173,7 @@ class ChartsView {
     ])
     if (range !== this.#range || selected !== this.#selected) return
     if (events.status === 'fulfilled') this.#events = events.value
+    drawMarkLegend(byId('marks-legend'), this.#events)
     const loaded = views.flatMap((view) => (view.status === 'fulfilled' ? view.value : []))
     const failed = views.find((view) => view.status === 'rejected')
     if (loaded.length > 0) this.#recorded = new Map(loaded.map((view) => [view.metric, view]))

@@ -125,7 +125,8 @@ function figuresOf(state: DashboardState): Figure[] {
 /** A node that lists its servers forwards everything, so that share would say nothing. */
 function shareFigure(rates: LiveRatesView): Figure {
   const { queriesPerSecond: all, forwardedPerSecond: forwarded, replicaPercent, stay } = rates
-  if (replicaPercent === undefined)
+  // Reads of a database without a primary, such as a folder, count only as forwarded or not.
+  if (replicaPercent === undefined || (replicaPercent === null && all > 0))
     return {
       label: 'Forwarded',
       value: formatPercent(all === 0 ? 0 : (forwarded / all) * 100),

@@ -39,13 +39,13 @@ export class NodePage {
     ['Ready', ''],
     ['Lag', 'number'],
     ['Engine', ''],
-    ['Differs from', ''],
+    ['Differs from', 'wraps'],
   ])
   readonly #noDatabase = element('p', { class: 'quiet' }, 'It has no copy of a database.')
   readonly #queries = new TextTable('Last queries to and from the node', [
     ['Statement', 'statement'],
     ['Database', ''],
-    ['Route', ''],
+    ['Route', 'wraps'],
     ['Duration', 'number'],
     ['Ended', 'number'],
   ])
@@ -63,7 +63,7 @@ export class NodePage {
   })
   readonly element = element(
     'div',
-    { class: 'details' },
+    { class: 'details stacked' },
     element('div', { class: 'details-head' }, this.#mark, this.#name, this.#state),
     this.#why,
     this.#facts.element,

@@ -111,6 +111,19 @@ describe('the causes of trouble', () => {
     expect([countCauses(after(1_000)), after(300_000)]).toEqual([0, []])
   })
 
+  it('do not blame an earlier failover on the failure of a follower', () => {
+    mesh.change('milan-2', { ...failed, databases: [{ name: 'crm', role: 'replica' }] })
+    mesh.change('lyon-1', { databases: [{ name: 'crm', role: 'primary' }] })
+    const parts = [{ kind: 'writes', name: 'crm', to: ['lyon-1'], afterMs: 1, why: null }] as const
+    const account = { peerId: mesh.members[1]?.peerId ?? '', hasFailed: true, parts }
+    const withFailover = (agoMs: number) => {
+      const event = failoverEvent(account, { atWallMs: atWallMs - agoMs, seenBy: '' }, String)
+      return causesOf(liveStateCame(mesh.state(atWallMs))(eventsCame([event])(INITIAL_STATE)))
+    }
+    expect(withFailover(60_000)).toMatchObject([{ consequences: [] }])
+    expect(withFailover(1_000)).toMatchObject([{ consequences: moves }])
+  })
+
   it('group the databases of a failed node by their trouble, however many they are', () => {
     mesh.change('milan-2', failed)
     const lost = Array.from({ length: 150 }, (_, index) =>
