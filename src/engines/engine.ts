@@ -281,6 +281,8 @@ export interface BeginOptions {
    */
   readonly idleTimeoutMs?: number
   readonly timeoutMs?: number
+  /** Time after which the caller stops waiting for the begin. */
+  readonly beginTimeoutMs?: number
   /** The caller wants `EngineTransaction.position`. */
   readonly wantsPosition?: boolean
   /**

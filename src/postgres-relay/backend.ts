@@ -3,9 +3,11 @@
  * and parks it afterwards, so that others may have it. State that cannot move pins it instead.
  */
 import { assert } from '../base/core/assert.ts'
+import { MeshError } from '../base/errors.ts'
 import { pause } from '../base/time/clock.ts'
 import type { Permit } from '../databases/copies/gate.ts'
 import type { Unwatch } from '../databases/copies/silent-replicas.ts'
+import { withBlockingCause } from '../query-protocol/blocked-write.ts'
 import { cancelledError } from '../engines/engine-errors.ts'
 import {
   isStandby,
@@ -111,7 +113,8 @@ export class Backend {
       try {
         taken = await this.#borrow(need, signal)
       } catch (error) {
-        if (signal.aborted) throw cancelledError()
+        const refusal = need === 'write' && error instanceof MeshError ? error : null
+        if (signal.aborted) throw withBlockingCause(cancelledError(), refusal)
         if (clock.nowMs() - (this.#failure?.atMs ?? -Infinity) > RECOVERY_MS) throw error
         await pause(clock, RETRY_MS, signal)
       } finally {

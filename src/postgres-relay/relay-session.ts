@@ -18,7 +18,7 @@ import { Attempt } from './attempt.ts'
 import { endsBatch, lastTypeIn, NO_BYTES, replacesUnnamed, typesIn } from './client-batches.ts'
 import { nextState, type Session, type State } from './core/session.ts'
 import { Exchange, type ExchangeOwner, type Incident } from './exchange.ts'
-import { failingBatch, QUERY_CANCELLED } from './failures/cancelled-batch.ts'
+import { cancelledDuring, failingBatch } from './failures/cancelled-batch.ts'
 import { isInBlockAfter } from './failures/lost-work.ts'
 import { isIgnored, Refusals } from './failures/refusals.ts'
 import { isFatal, reportOf } from './failures/report.ts'
@@ -377,7 +377,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
       return await this.#refuse(batch, doubt ?? refusal ?? failure)
     await exchange.untilReady()
     if (this.#isInterrupted) return
-    if (exchange.translator.isIdle) return await this.#refuse(batch, QUERY_CANCELLED)
+    if (exchange.translator.isIdle) return await this.#refuse(batch, cancelledDuring(failure))
     // Within a transaction the server fails the batch, so that savepoints and cursors remain.
     exchange.runs.handleParse(batch.texts.run?.[0] ?? '')
     this.#finish(batch)

@@ -6,6 +6,7 @@
 import { errorMessage, MeshError } from '../base/errors.ts'
 import type { Clock, Timer } from '../base/time/clock.ts'
 import { looksLikeRead } from '../sql/statements.ts'
+import { withBlockingCause } from './blocked-write.ts'
 import { UNANSWERED } from './transaction-loss.ts'
 import type { QueryRequest } from './wire/types.ts'
 
@@ -101,6 +102,6 @@ export class PendingWrite {
   explain(error: MeshError): MeshError {
     if (this.#isAnswered) return amongRows(error)
     if (error.code === 'ERR_QUERY_AMBIGUOUS' || isUnanswered(error)) return unknownOutcome(error)
-    return this.#stop?.reason ?? error
+    return this.#stop === null ? error : withBlockingCause(this.#stop.reason, error)
   }
 }

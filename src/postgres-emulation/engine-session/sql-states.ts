@@ -163,6 +163,10 @@ function describeError(error: unknown): Described {
     return { code: '55P03', message: 'canceling statement due to lock timeout' }
   if (details['reason'] === 'stalled') return { code: '57014', message, hint: nextStep }
   const known = KNOWN_MESSAGES[code]
+  const { blocked } = details
+  // Many drivers show only the message, so it names the cause after PostgreSQL's own words.
+  if (known !== undefined && typeof blocked === 'string')
+    return { code: '57014', message: `${known}: ${blocked}`, hint: nextStep }
   if (known !== undefined) return { code: '57014', message: known }
   if (code !== 'ERR_SQL')
     return { code: MESH_STATES[code] ?? 'XX000', message, hint: nextStep, detail: `code ${code}` }

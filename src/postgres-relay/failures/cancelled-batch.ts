@@ -13,6 +13,12 @@ export const QUERY_CANCELLED: ReportFields = {
   M: 'canceling statement due to user request',
 }
 
+/** Returns `QUERY_CANCELLED`, with the reason for the wait if the failure of the wait has one. */
+export function cancelledDuring(failure: ReportFields | null): ReportFields {
+  if (failure?.['D'] === undefined || failure['C'] !== QUERY_CANCELLED['C']) return QUERY_CANCELLED
+  return { ...QUERY_CANCELLED, D: failure['D'], H: failure['H'] }
+}
+
 /** Whether the batch asks the server for work. COPY data belongs to a running statement. */
 export function isCancellable([type]: Buffer): boolean {
   return type !== undefined && !isIgnored(type)

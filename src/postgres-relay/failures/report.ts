@@ -78,11 +78,13 @@ const SQLSTATES: Readonly<Record<string, string>> = {
 export function reportOf(error: unknown): ReportFields {
   if (error instanceof ServerRefusal) return error.report
   if (!(error instanceof MeshError)) throw error
+  const { blocked } = error.details
   return {
     S: 'ERROR',
     V: 'ERROR',
     C: SQLSTATES[error.code] ?? '08006',
     M: error.message,
+    ...(typeof blocked === 'string' && { D: blocked }),
     H: error.nextStep,
   }
 }

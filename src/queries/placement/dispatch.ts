@@ -167,7 +167,7 @@ export class Dispatch {
       const hasTime = Math.floor(round.deadlineMs - clock.nowMs()) > 0
       // The local server has already failed under the query, so it gets no further try.
       const breaks = lost === null ? outcome.breaks : null
-      throw exhaustedError(request, { failed: failedAttempts, breaks }, hasTime)
+      throw exhaustedError(request, { ...outcome, failed: failedAttempts, breaks }, hasTime)
     }
     this.counts.countLocal(request, ifNobody, this.#isPrivate(request))
     const reason = `${report.reason}; no peer could answer`

@@ -10,6 +10,8 @@ export interface Exhausted {
    * connection failed, or not allowed.
    */
   readonly breaks: number | null
+  /** The next step that a primary has given when it refused a write. */
+  readonly nextStep?: string | undefined
 }
 
 export class ExhaustedError extends MeshError {
@@ -27,7 +29,7 @@ export class ExhaustedError extends MeshError {
 
 export function exhaustedError(
   request: Routable,
-  { failed, breaks }: Exhausted,
+  { failed, breaks, nextStep }: Exhausted,
   hasTime: boolean,
 ): MeshError {
   // The refusal names the node and its rule already.
@@ -45,6 +47,7 @@ export function exhaustedError(
         ...(isStatement(request) ? {} : { started: 'no' }),
       },
       breaks,
+      ...(nextStep !== undefined && { nextStep }),
     },
   )
 }

@@ -10,7 +10,7 @@ import type { Hedging } from '../routing/core/hedging.ts'
 import { background } from '../../base/background.ts'
 import { BREAKS_MAX } from '../routing/core/reconnect-tries.ts'
 import type { RetryBudget } from '../routing/core/retry-budget.ts'
-import { toError, MeshError } from '../../base/errors.ts'
+import { ERRORS, toError, MeshError } from '../../base/errors.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import { SilentPeers, type SilentPeersDeps } from '../../query-protocol/client/silent-peers.ts'
 import type { QueryWatch } from '../../query-protocol/types.ts'
@@ -119,6 +119,8 @@ interface Walk {
   /** Interrupts the wait for the next answer. */
   wake: (() => void) | null
   breaks: number
+  /** See `Exhausted.nextStep`. */
+  nextStep: string | undefined
   /** Null when no hedge is due any more. */
   hedgeDelayMs: number | null
 }
@@ -177,6 +179,7 @@ export class Forwarding {
       silenced: [],
       wake: null,
       breaks: 0,
+      nextStep: undefined,
       hedgeDelayMs: isHedged ? hedging.delayMs : null,
     }
     const { running, failed } = walk
@@ -187,7 +190,8 @@ export class Forwarding {
       for (;;) {
         if (running.size === 0) {
           const step = this.#nextStep(walk)
-          if (step === undefined) return { kind: 'exhausted', failed, breaks: breaksOf(walk) }
+          if (step === undefined)
+            return { kind: 'exhausted', failed, breaks: breaksOf(walk), nextStep: walk.nextStep }
           this.#start(walk, step, false)
         }
         const settled = await this.#nextSettled(walk)
@@ -290,6 +294,8 @@ export class Forwarding {
       (code === 'ERR_TRANSACTION_UNSUPPORTED' || code === 'ERR_FORBIDDEN')
     if (isRefusedPart || isFoundToWrite(request, error)) throw error
     failed.push({ peerId, name, code, message })
+    if (code === 'ERR_NOT_PRIMARY' && error.nextStep !== ERRORS[code].nextStep)
+      walk.nextStep = error.nextStep
     if (code === 'ERR_OVERLOADED' && !lastResort && asksAgain)
       steps.push({ peerId, lastResort: true })
     // A begin that broke has kept nothing.

@@ -11,6 +11,7 @@
 import { type Clock, pause } from '../../base/time/clock.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Database } from '../../databases/database.ts'
+import { withBlockingCause } from '../../query-protocol/blocked-write.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 import { ReconnectTries } from '../routing/core/reconnect-tries.ts'
@@ -42,6 +43,9 @@ const endsWithReturn: ReadonlySet<string> = new Set([
   'ERR_NOT_SERVING',
 ])
 
+/** Errors with which a timeout or the client ends an attempt. */
+const stops: ReadonlySet<string> = new Set(['ERR_QUERY_TIMEOUT', 'ERR_QUERY_CANCELLED'])
+
 export interface WaitsDeps {
   readonly databases: {
     get(name: string): Pick<Database, 'primary' | 'untilWriter' | 'isReturning'>
@@ -51,7 +55,7 @@ export interface WaitsDeps {
 }
 
 interface Waiting {
-  readonly request: Pick<QueryRequest, 'database' | 'access' | 'visited'>
+  readonly request: Pick<QueryRequest, 'database' | 'access' | 'visited' | 'onBlocked'>
   readonly hints: RouteHints
   /** PeerIds of the copies that do not have the session's last write. */
   readonly lacking: ReadonlySet<string>
@@ -135,15 +139,23 @@ export class Waits {
     const untilMs = Math.min(deadlineMs - ANSWER_MS, startedMs + PRIMARY_WAIT_MS)
     // A session that wrote on the last primary reads from the one that has taken over.
     const followsWrite = request.access !== 'write' && hints.pinnedTo !== null
+    let refusal: MeshError | null = null
     for (;;) {
-      const isLast = clock.nowMs() >= untilMs
+      const attemptedMs = clock.nowMs()
+      const isLast = attemptedMs >= untilMs || signal.aborted
       const pinnedTo = followsWrite ? (database.primary?.peerId ?? null) : null
       try {
         return await attempt({ ...hints, pinnedTo }, isLast)
       } catch (error) {
+        // If the last attempt has taken most of the time, the write was slow, and not blocked.
+        const wasBlocked = !followsWrite && attemptedMs - startedMs >= clock.nowMs() - attemptedMs
+        if (wasBlocked && error instanceof MeshError && stops.has(error.code))
+          throw withBlockingCause(error, refusal)
         if (!isUnstarted(error, endsWithPrimary) || signal.aborted) throw error
         if (isFoundToWrite(request, error)) throw error
         if (isLast) throw afterWait(error, clock.nowMs() - startedMs)
+        refusal = error
+        request.onBlocked?.(error)
         const stopsAtMs = startedMs + this.#stoppingWaitMs
         if (clock.nowMs() >= stopsAtMs) throw stoppingError(request, error)
         // A database that was dropped gets no primary again.

@@ -172,7 +172,8 @@ export class OpenTransactions {
       // A part rests while the others work. Its coordinator limits the idle time of all.
       const mayRest = request.transaction?.scope === 'part'
       const wantsPosition = request.after !== undefined
-      const limits = { idleTimeoutMs: mayRest ? timeoutMs : idleMs, timeoutMs }
+      const beginTimeoutMs = boundMs - startedMs
+      const limits = { idleTimeoutMs: mayRest ? timeoutMs : idleMs, timeoutMs, beginTimeoutMs }
       const options = { access, ...limits, wantsPosition, onLost: loss.resolve } as const
       const transaction = await beginWithin(clock, boundMs, signal, (life) =>
         begin({ ...options, isReadOnly: request.isReadOnly, signal: life }),

@@ -1,4 +1,5 @@
 /** The shapes of a query that travel between nodes, and between a client and its node. */
+import type { MeshError } from '../../base/errors.ts'
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
 import type { CandidateExplanation, RoutePrice } from '../core/route-explanation.ts'
 import type { RouteHints } from '../../sql/hints.ts'
@@ -79,6 +80,8 @@ export interface QueryRequest {
   readonly isStep?: boolean | undefined
   /** Called when the server finds that the statement writes, although it looks like a read. */
   readonly onWrite?: () => void
+  /** Called with each refusal after which a write waits for a primary. Not sent to other nodes. */
+  readonly onBlocked?: (refusal: MeshError) => void
   /**
    * Number of rows after which the client stops reading on purpose, so that the query log does not
    * call the query cancelled. Not sent to other nodes.

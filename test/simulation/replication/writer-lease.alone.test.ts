@@ -208,6 +208,16 @@ describe('a commit without a follower, with withoutFollower=block', () => {
     mesh.reach = reach
     expect(await clock.timed(lease.confirmWrite())).toEqual(failure(ms, /neither its follower/))
   })
+
+  it('names the cause before the client of a stopped write gives up', async () => {
+    const { clock, lease, start } = setUp(BLOCKING)
+    await start()
+    const client = new AbortController()
+    clock.setTimer(500, () => client.abort())
+    expect(await clock.timed(lease.confirmWrite(false, client.signal))).toEqual(
+      failure(2_250, /neither its follower/),
+    )
+  })
 })
 
 describe('a fault', () => {

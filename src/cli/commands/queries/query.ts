@@ -368,8 +368,8 @@ class QueryRun {
           cause: error,
         },
       )
-    // A query that never started already says where it waited.
-    if (error.details['started'] === 'no') return error
+    // A query that never started, or was blocked, already says what it waited for.
+    if (error.details['started'] === 'no' || 'blocked' in error.details) return error
     return new MeshError('ERR_QUERY_TIMEOUT', `no complete answer within ${limit}`, {
       nextStep: error.nextStep,
       details: error.details,

@@ -14,6 +14,8 @@ import type { WriterLease } from './writer-lease.ts'
 
 /** A refused write waits at its entry node, where it takes no slot from reads. */
 const BEGIN_WAIT_MS = 250
+/** The wait ends this long before the client's deadline, so that the refusal reaches the client. */
+const ANSWER_MS = 100
 const COMMIT_WAIT_MS = 10_000
 /** DuckDB takes the snapshot of a transaction when a statement first looks into the catalogue. */
 const TAKES_SNAPSHOT = 'SELECT count(*) FROM duckdb_schemas()'
@@ -35,10 +37,10 @@ export async function confirmedResult(
   const { sql, signal, isWrite } = request
   if (isWrite !== true && (await engine.classify(sql, signal)) === 'read')
     return await engine.execute(request)
-  await lease.admit(BEGIN_WAIT_MS)
+  await lease.admit(beginWaitMs(request.timeoutMs), signal)
   let result: EngineResult | undefined
   try {
-    return await confirmed(primary, async () => (result = await engine.execute(request)))
+    return await confirmed(primary, async () => (result = await engine.execute(request)), signal)
   } catch (error) {
     await result?.batches[Symbol.asyncIterator]().return?.()
     // Nothing was kept, so the write may run again at the next primary.
@@ -53,7 +55,7 @@ export async function confirmedTransaction(
 ): Promise<EngineTransaction> {
   const { engine, lease, gate } = primary
   if (options.access === 'read') return await withSnapshot(await engine.begin(options), options)
-  await lease.admit(BEGIN_WAIT_MS)
+  await lease.admit(beginWaitMs(options.beginTimeoutMs), options.signal)
   const transaction = await engine.begin(options)
   const confirmStatement = ({ signal }: EngineRequest): Promise<void> => {
     const confirming = lease.confirmWrite(true).catch(async (error: unknown) => {
@@ -92,12 +94,20 @@ export async function confirmedTransaction(
   }
 }
 
-async function confirmed<T>({ lease, gate }: Primary, commit: () => Promise<T>): Promise<T> {
+function beginWaitMs(timeoutMs = Infinity): number {
+  return Math.min(BEGIN_WAIT_MS, timeoutMs - ANSWER_MS)
+}
+
+async function confirmed<T>(
+  { lease, gate }: Primary,
+  commit: () => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
   gate.unconfirmed++
   try {
     const outcome = await commit()
     const { doubt } = gate
-    await lease.confirmWrite()
+    await lease.confirmWrite(false, signal)
     if (gate.doubt === doubt) gate.doubt = null
     return outcome
   } catch (error) {

@@ -6,6 +6,7 @@ import { Changes } from '../../../base/time/changes.ts'
 import { type Clock, waitAtMost } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import type { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
+import { OUTCOME_WAIT_MS } from '../../../query-protocol/write-outcome.ts'
 import type { CopyProblemView } from '../../views.ts'
 import { handoverError, OtherFileFault } from '../follow-error.ts'
 import type { Source } from '../source/source.ts'
@@ -31,6 +32,8 @@ import type { TakeoverMesh } from './types.ts'
 const WRITE_WAIT_MS = 40_000
 /** A commit waits this long for a lease that has run out. */
 const LAPSED_WAIT_MS = 5_000
+/** A stopped commit gives up just before its client does, so that the client learns the cause. */
+const STOPPED_WAIT_MS = OUTCOME_WAIT_MS - 250
 const READ_WAIT_MS = 3_000
 /** After its source has failed to give a state, a follower may need this long to ask again. */
 const ASKS_AGAIN_MS = 5_000
@@ -245,8 +248,8 @@ export class WriterLease {
   }
 
   /** Waits until a write may begin. @throws MeshError ERR_NOT_PRIMARY */
-  async admit(withinMs: number): Promise<void> {
-    await this.#changes.until(() => this.#isOver || this.obstacle === null, withinMs)
+  async admit(withinMs: number, signal?: AbortSignal): Promise<void> {
+    await this.#changes.until(() => this.#isOver || this.obstacle === null, withinMs, signal)
     const { obstacle } = this
     if (obstacle !== null) throw obstacle
     this.#hasWritten = true
@@ -256,21 +259,26 @@ export class WriterLease {
    * Waits until all commits so far may be acknowledged.
    * @param isInTransaction ends the wait as soon as the follower needs a checkpoint, because the
    * caller's open transaction may prevent that checkpoint
+   * @param signal shortens the wait to the time for which a client awaits a stopped write
    * @throws MeshError ERR_QUERY_AMBIGUOUS
    */
-  async confirmWrite(isInTransaction = false): Promise<void> {
+  async confirmWrite(isInTransaction = false, signal?: AbortSignal): Promise<void> {
     const { database, source, clock } = this.#deps
     const untilMs = clock.nowMs() + WRITE_WAIT_MS
     await this.#checkFile()
     const isSafe = this.#want((machine, nowMs, round) => machine.mayAcknowledge(nowMs, round))
+    let stoppedMs = Infinity
     const limitMs = (): number => {
       const leaseUntilMs = this.#running?.machine.leaseUntilMs ?? -Infinity
-      return Math.min(untilMs, Math.max(leaseUntilMs, untilMs - WRITE_WAIT_MS) + LAPSED_WAIT_MS)
+      const lapsedMs = Math.max(leaseUntilMs, untilMs - WRITE_WAIT_MS)
+      return Math.min(untilMs, lapsedMs + LAPSED_WAIT_MS, stoppedMs + STOPPED_WAIT_MS)
     }
     const isInVain = (): boolean =>
       this.#isOver ||
       (isInTransaction && source.awaitsCheckpoint && this.#running?.machine.awaited !== null)
     while (!isSafe()) {
+      const isStopped = signal?.aborted === true
+      if (isStopped) stoppedMs = Math.min(stoppedMs, clock.nowMs())
       if (isInVain() || clock.nowMs() >= limitMs()) {
         const reason = this.hold ?? 'neither its follower nor its lease has confirmed that'
         throw new MeshError(
@@ -278,7 +286,11 @@ export class WriterLease {
           `the primary of ${database} has committed the write, but ${reason}, so it may be lost`,
         )
       }
-      await this.#changes.until(() => isInVain() || isSafe(), limitMs() - clock.nowMs())
+      await this.#changes.until(
+        () => isInVain() || isSafe(),
+        limitMs() - clock.nowMs(),
+        isStopped ? undefined : signal,
+      )
     }
   }
 

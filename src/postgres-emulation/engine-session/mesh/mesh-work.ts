@@ -1,6 +1,7 @@
 /** Does the work of a session: runs its queries in the mesh, and holds their results. */
 import { background } from '../../../base/background.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
+import { withBlockingCause } from '../../../query-protocol/blocked-write.ts'
 import { decodeDescription, toDescription } from '../../../query-protocol/description.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
 import type { QueryRequest } from '../../../query-protocol/wire/types.ts'
@@ -50,6 +51,12 @@ import { readToEnd } from '../../../query-protocol/results/encoded-result.ts'
 type WorkOf<Kind extends Work['kind']> = Extract<Work, { readonly kind: Kind }>
 
 const CHANGES_TABLES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 'COMMENT'])
+
+/**
+ * Shortest timeout for the begin of a write. A primary that takes no writes holds a begin for
+ * 250 ms before it refuses, and only that refusal tells the client the cause.
+ */
+const REFUSAL_MS = 400
 
 interface RunOptions {
   /** Describes the statement instead of running it. */
@@ -409,14 +416,24 @@ export class MeshWork {
     const hints = { ...level, ...this.#settings.strictHintOf(''), ...this.#lockHints }
     // The timeout of this request would limit the whole transaction, and not one statement.
     const request = { ...begin, access, hints, timeoutMs: TIMEOUT_MS_MAX }
+    const { clock, postgresServers } = this.#deps.inspection
+    let refusal: MeshError | null = null
+    const onBlocked = (error: MeshError): void => {
+      refusal = error
+    }
+    const mayBeBlocked =
+      access === 'write' && postgresServers.ownerOf(request.database).isReplicated
+    const limitMs = mayBeBlocked ? Math.max(timeoutMs, REFUSAL_MS) : timeoutMs
     const timeoutError = (): MeshError =>
-      notStarted('ERR_QUERY_TIMEOUT', `the transaction did not begin within ${timeoutMs} ms`)
-    const { clock } = this.#deps.inspection
+      withBlockingCause(
+        notStarted('ERR_QUERY_TIMEOUT', `the transaction did not begin within ${timeoutMs} ms`),
+        refusal,
+      )
     const create = (sql: string): QueryRequest => this.#requests.create(sql, [])
     const deps = { clock, send: this.#requests.send, create, isBusy: this.#isBusy }
     this.#transaction = await withDeadline(
-      { clock, timeoutMs, signal: this.#closed.signal, timeoutError },
-      (signal) => MeshTransaction.begin(deps, request, signal),
+      { clock, timeoutMs: limitMs, signal: this.#closed.signal, timeoutError },
+      (signal) => MeshTransaction.begin(deps, { ...request, onBlocked }, signal),
     )
     this.handleActivity()
     this.#planner.types.handleTransaction(true)

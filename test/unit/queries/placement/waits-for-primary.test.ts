@@ -125,6 +125,25 @@ describe('a write without a primary', () => {
     expect(attempts).toHaveLength(2)
   })
 
+  it.each([
+    ['names the refusal if it is stopped after a long wait', 100, 'nobody'],
+    ['does not blame a short wait if it is stopped after a long run', 9_000, undefined],
+  ])('%s', async (_, runMs, blocked) => {
+    const { clock, failOver, wait } = setUp()
+    const running = Promise.withResolvers<never>()
+    const attempts = [() => Promise.reject(noPrimary()), () => running.promise]
+    const { signal } = new AbortController()
+    const waiting = { request, hints: NO_HINTS, lacking: new Set<string>(), signal }
+    const details = wait
+      .run({ ...waiting, deadlineMs: Infinity }, () => attempts.shift()!())
+      .catch((error: MeshError) => error.details)
+    await clock.pass(1_000)
+    failOver()
+    await clock.pass(runMs)
+    running.reject(new MeshError('ERR_QUERY_CANCELLED', 'cancelled'))
+    expect(await details).toEqual({ blocked })
+  })
+
   it('leaves when its client does', async () => {
     const { clock, write } = setUp()
     const controller = new AbortController()
