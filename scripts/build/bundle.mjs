@@ -137,10 +137,13 @@ await mkdir(out, { recursive: true })
 const programs = await Promise.all([
   bundle({ main: 'cli/main.js', index: entries.index }, [preloading]),
   ...Object.entries(SEPARATE_BUNDLES).map(([name, path]) => bundle({ [name]: path })),
+  bundle({ 'check-node-version': 'base/check-node-version.js' }),
 ])
 for (const [name, path] of Object.entries(entries)) {
   const toDist = '../'.repeat(path.split('/').length - 1) || './'
-  await writeFile(join(dist, path), `export * from '${toDist}bundle/${name}.js'\n`)
+  // Modules run in the order of their imports, so an old Node stops before the library loads.
+  const check = name === 'index' ? `import './bundle/check-node-version.js'\n` : ''
+  await writeFile(join(dist, path), `${check}export * from '${toDist}bundle/${name}.js'\n`)
 }
 const [chunks, maps] = ['chunk', 'asset'].map((kind) =>
   programs.flat().filter(({ type }) => type === kind),

@@ -1,5 +1,6 @@
 import type * as QueryResults from './query-result.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
+import { withCallerStack } from './caller-stack.ts'
 import type { QueryResult } from './types.ts'
 
 /** Cached, because even importing a loaded module takes as long as sending a query. */
@@ -16,7 +17,12 @@ export async function openResult(answer: Promise<QueryResponse>): Promise<QueryR
     answer.catch(() => undefined)
   }
   const { ClientQueryResult } = decoder ?? (await loadDecoder())
-  const response = await answer
+  let response: QueryResponse
+  try {
+    response = await answer
+  } catch (error) {
+    throw withCallerStack(error)
+  }
   try {
     return new ClientQueryResult(response)
   } catch (error) {

@@ -11,6 +11,7 @@ import type {
   ResultDecoder,
   ResultValue,
 } from '../query-protocol/results/types.ts'
+import { withCallerStack } from './caller-stack.ts'
 import type { QueryResult } from './types.ts'
 import { NO_WARNINGS, type QueryWarning } from '../query-protocol/core/warnings.ts'
 
@@ -50,7 +51,11 @@ export class ClientQueryResult implements QueryResult {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<ResultBatch, void, void> {
-    for await (const batch of this.#take()) yield this.#decoder.decode(batch.bytes)
+    try {
+      for await (const batch of this.#take()) yield this.#decoder.decode(batch.bytes)
+    } catch (error) {
+      throw withCallerStack(error)
+    }
   }
 
   async *rows<Row = Readonly<Record<string, ResultValue>>>(): AsyncGenerator<Row, void, void> {

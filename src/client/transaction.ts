@@ -14,6 +14,7 @@ import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest, RouteReport, TransactionStep } from '../query-protocol/wire/types.ts'
 import { isStop } from '../query-protocol/write-outcome.ts'
 import { firstWord, looksLikeRead } from '../sql/statements.ts'
+import { withCallerStack } from './caller-stack.ts'
 import { openResult } from './open-result.ts'
 import { toRequest } from './request.ts'
 import type {
@@ -212,7 +213,7 @@ class OpenTransaction implements Transaction {
     try {
       await readToEnd((await committing).batches)
     } catch (error) {
-      throw transactionLoss(error, 'commit')
+      throw withCallerStack(transactionLoss(error, 'commit'))
     } finally {
       await this.#begin.return?.()
     }
