@@ -1560,6 +1560,12 @@ components:
             }
         load: { $ref: '#/components/schemas/Load' }
         members: { $ref: '#/components/schemas/MembersByState' }
+        joinProblem:
+          description:
+            Present while the node is alone, and another refuses its key or cluster label.
+          type: object
+          required: [reason, nextStep]
+          properties: { reason: { type: string }, nextStep: { type: string } }
         localHealth: { $ref: '#/components/schemas/LocalHealth' }
         partition: { anyOf: [{ $ref: '#/components/schemas/Partition' }, { type: 'null' }] }
         quorum: { $ref: '#/components/schemas/Quorum' }

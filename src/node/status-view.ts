@@ -13,6 +13,8 @@ export interface NodeStatusView extends MonitoredStatus {
   readonly nameConflict: boolean
   /** Absent unless a member, or this node, is on probation. */
   readonly probations?: readonly ProbationView[]
+  /** Present while this node is alone, and another refuses its key or cluster label. */
+  readonly joinProblem?: { readonly reason: string; readonly nextStep: string }
   readonly pid: number
   readonly version: string
   /** The commit that the node was built from; null if unknown. Older nodes omit it. */

@@ -89,6 +89,8 @@ export function nodeStatus(
   const avoidedCopies = routing.avoided.list()
   const cheapReads = routing.cheapReads.view()
   const stay = replicaReads?.stay ? stayBeside(replicaReads.stay, avoidedCopies) : null
+  const counts = memberViews.countByState()
+  const refusal = counts.alive <= 1 ? mesh.refusal : null
   return {
     ...memberViews.self(),
     nameConflict: names.isContested(options.name),
@@ -115,7 +117,8 @@ export function nodeStatus(
     ...(replicaReads && { replicaReads: { ...replicaReads, stay } }),
     refusedPrimaries: databaseViews.refusedPrimaries(),
     load: { ...memberViews.localLoad(), ...(load.monitor.isRecovering && { isRecovering: true }) },
-    members: memberViews.countByState(),
+    members: counts,
+    ...(refusal && { joinProblem: { reason: refusal.message, nextStep: refusal.nextStep } }),
     ...(probations.length > 0 && { probations }),
     partition: partitions.partitionStatus(),
     quorum: partitions.quorumStatus(),

@@ -30,12 +30,14 @@ export async function connectLocal(
     socket.destroy()
   }
   signal?.addEventListener('abort', onAbort)
+  let isAccepted = false
   try {
     await new Promise<void>((resolve, reject) => {
       socket.once('connect', resolve)
       socket.once('error', reject)
       socket.once('close', () => reject(new Error('the connection was closed')))
     })
+    isAccepted = true
     socket.write(`${protocol}\n`)
     const answer = await readLine(socket, options.clock ?? systemClock, options.timeoutMs)
     if (answer !== protocol) {
@@ -53,7 +55,7 @@ export async function connectLocal(
     signal?.throwIfAborted()
     if (error instanceof MeshError) throw error
     throw new MeshError('ERR_NO_NODE', `no node answers at ${path}: ${(error as Error).message}`, {
-      details: { path },
+      details: { path, ...(isAccepted && { isAccepted }) },
       cause: error,
     })
   } finally {

@@ -7,6 +7,7 @@ import { MeshError } from '../errors.ts'
 import type { ByteStream } from '../streams/streams.ts'
 import { chooseDataDir, withRunningNodes } from './choose-node.ts'
 import { untilReturned } from './node-return.ts'
+import { explainShortage } from './descriptor-shortage.ts'
 import { watchdogSignal } from '../process/watchdog.ts'
 
 /** Timeout for the first line of a connection, without the node's waits for a CPU. */
@@ -46,7 +47,7 @@ export async function openLocal(
     const isAbsent = error instanceof MeshError && error.code === 'ERR_NO_NODE'
     if (isAbsent && (await untilReturned(node.dataDir, signal)))
       return await openLocal(node, protocol, signal)
-    throw error
+    throw isAbsent ? await explainShortage(node, error) : error
   }
 }
 

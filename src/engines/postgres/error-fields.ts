@@ -37,6 +37,8 @@ const AUTHORITY =
 /** Next steps for a connection that fails or is refused. */
 const REFUSAL_STEPS: Readonly<Record<string, string>> = {
   '28': ACCOUNT,
+  '28P01':
+    'If the password of the node’s role has expired, renew it: ALTER ROLE … VALID UNTIL. Otherwise correct the user of the database’s URL, or its password in the password file or PGPASSWORD. The node keeps trying.',
   '3D000': 'Create the database on the server, or correct its name in the URL.',
   '53300':
     'Raise max_connections of the database server, or lower connections in the URLs of its databases.',

@@ -62,6 +62,12 @@ function faultOf(code: string): string {
   return LOGIN_REFUSED.test(code) ? "refuses the node's login" : 'does not answer'
 }
 
+/** A server gives the same answer for a wrong password and for one that has expired. */
+export function passwordNote(error: unknown): string {
+  const isFromServer = codeOf(error) === '28P01' && 'severity' in (error as object)
+  return isFromServer ? " (the password of the node's own role is wrong, or has expired)" : ''
+}
+
 /** Returns the error for a database whose server is unreachable, or refuses the node. */
 export function unreachableError(
   database: string,
@@ -71,7 +77,7 @@ export function unreachableError(
   const fault = faultOf(sqlState)
   return new MeshError(
     'ERR_NOT_SERVING',
-    `The database server of ${database} ${fault}${failure === null ? '' : `: ${failure}`}.`,
+    `The database server of ${database} ${fault}${failure === null ? '' : `: ${failure}`}${passwordNote(cause)}.`,
     {
       details: { database, started: 'no', ...(sqlState === '' ? {} : { sqlState }) },
       ...refusalStepFor(cause),
@@ -153,11 +159,15 @@ function lostError(
     return new MeshError('ERR_QUERY_BROKEN', `the database server ended the result: ${message}`, {
       cause,
     })
-  return new MeshError('ERR_NOT_SERVING', `the database server could not run it: ${message}`, {
-    details: { started: 'no', ...(codeOf(cause) === '' ? {} : { sqlState: codeOf(cause) }) },
-    cause,
-    ...refusalStepFor(cause),
-  })
+  return new MeshError(
+    'ERR_NOT_SERVING',
+    `the database server could not run it: ${message}${passwordNote(cause)}`,
+    {
+      details: { started: 'no', ...(codeOf(cause) === '' ? {} : { sqlState: codeOf(cause) }) },
+      cause,
+      ...refusalStepFor(cause),
+    },
+  )
 }
 
 function stoppedError(message: string, run: FailedRun, cause: unknown): MeshError {

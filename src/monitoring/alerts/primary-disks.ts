@@ -19,17 +19,28 @@ export class PrimaryDisks {
 
   async #measure(node: string, databases: readonly DatabaseView[]): Promise<void> {
     this.#isMeasuring = true
-    const signals: Signal[] = []
-    for (const { name: subject, path, copies } of databases) {
-      const local = copies.find(({ isLocal }) => isLocal)
-      if (path === null || local?.role !== 'primary' || local.engine !== 'duckdb') continue
-      // The copy itself reports a file that cannot be found. Some file systems report no size.
-      const disk = await statfs(path).catch(() => null)
-      if (disk === null || disk.blocks === 0 || disk.bavail * disk.bsize >= FREE_BYTES_MIN) continue
-      const remedy = `Writes fail. Free some space on that disk of ${node}.`
-      signals.push({ rule: 'disk', subject, node, value: 1, detail: `${path} has no room`, remedy })
-    }
-    this.#signals = signals
+    this.#signals = await fullDiskSignals(node, databases)
     this.#isMeasuring = false
   }
+}
+
+export async function fullDiskSignals(
+  node: string,
+  databases: readonly DatabaseView[],
+): Promise<Signal[]> {
+  const signals: Signal[] = []
+  for (const { name: subject, path, copies } of databases) {
+    const local = copies.find(({ isLocal }) => isLocal)
+    if (path === null || local?.role !== 'primary' || local.engine !== 'duckdb') continue
+    if (!(await isDiskFull(path))) continue
+    const remedy = `Writes fail. Free some space on that disk of ${node}.`
+    signals.push({ rule: 'disk', subject, node, value: 1, detail: `${path} has no room`, remedy })
+  }
+  return signals
+}
+
+export async function isDiskFull(path: string): Promise<boolean> {
+  // The copy itself reports a file that cannot be found. Some file systems report no size.
+  const disk = await statfs(path).catch(() => null)
+  return disk !== null && disk.blocks > 0 && disk.bavail * disk.bsize < FREE_BYTES_MIN
 }

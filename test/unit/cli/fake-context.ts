@@ -47,6 +47,8 @@ export interface FakeOptions {
     target: { readonly dataDir: string },
     signal?: AbortSignal,
   ) => unknown
+  /** The answer to the method `outages`, which `control` does not get. None by default. */
+  readonly outages?: readonly string[]
   /** Polled while a command waits for the node's end. By default the node is gone at once. */
   readonly isGone?: () => boolean
   /** The node restarts. */
@@ -161,6 +163,7 @@ export class FakeProcess {
       target: { readonly dataDir?: string },
       signal?: AbortSignal,
     ): unknown => {
+      if (request.method === 'outages') return this.#options.outages ?? []
       this.requests.push(request)
       return this.#options.control?.(request, { dataDir: target.dataDir ?? '' }, signal)
     }

@@ -605,6 +605,16 @@ describe('status', () => {
     ])
   })
 
+  it('calls its health bad during an outage, and leaves the JSON as it is', async () => {
+    const run = (...flags: string[]) =>
+      new FakeProcess({ control: () => status, outages: ['users has no primary'] }).run(
+        'status',
+        ...flags,
+      )
+    expect((await run()).stdout).toContain('Health:     bad: users has no primary\nAlerts:')
+    expect(JSON.parse((await run('--json')).stdout)).toEqual(status)
+  })
+
   it('names the remedy while short reads overload the host', async () => {
     const databases = ['users', 'orders']
     const cheapReads = {

@@ -127,7 +127,10 @@ async function servedNames(
 ): Promise<readonly string[] | null> {
   const { loadMeshSettings } = await import('../../../node/mesh-settings/settings-file.ts')
   try {
-    if (isAnswering) return (await node.ask('status')).databases.map(({ name }) => name)
+    if (isAnswering) {
+      const { databases, listedServers = [] } = await node.ask('status')
+      return [...databases.map(({ name }) => name), ...listedServers.map((one) => one.database)]
+    }
     if (options === null) return null
     const { records } = await loadMeshSettings(node.dataDir)
     const shared = [...records.values()].filter(({ value }) => value?.includes('follow=') === true)
@@ -279,7 +282,7 @@ async function meshFindings(node: LocalNode, options: NodeOptions | null): Promi
   return [
     ...(lost === null ? [] : [lost]),
     ...checks.meshFindings(answers, { version }),
-    ...tunnelFindings(views),
+    ...tunnelFindings(views, answers.status),
     ...(await seedPacketFindings(seeds)),
   ]
 }

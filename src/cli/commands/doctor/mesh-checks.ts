@@ -124,6 +124,13 @@ function nodeFindings(
           `It ends by itself unless that happens again. Check the load and the network of ${one.name}.`,
         ),
       ),
+    status.joinProblem === undefined
+      ? null
+      : warn(
+          'mesh',
+          `this node is alone: ${status.joinProblem.reason}`,
+          status.joinProblem.nextStep,
+        ),
     overloadFinding(status, members),
     cheapReadsFinding(status),
     status.nameConflict

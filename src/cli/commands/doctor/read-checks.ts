@@ -12,14 +12,19 @@ const RATIO_MIN = 0.25
 
 export function tunnelFindings(
   views: ReadonlyArray<Pick<NodesView, 'database' | 'reads'>>,
+  { cheapReads }: Pick<NodeStatusView, 'cheapReads'> = {},
 ): Finding[] {
+  // `cheapReadsFinding` has given the remedy for the first of these databases.
+  const advised = cheapReads?.overload?.databases[0]
   return views.flatMap(({ database, reads }) => {
     const { total = 0, shortThroughPeers: short = 0 } = reads ?? {}
     if (short < READS_MIN || short < RATIO_MIN * total) return []
     return warn(
       'databases',
       `${formatPercent((100 * short) / total)} of the reads of ${database} are short and pass through another node, which about doubles their cost at the server's host`,
-      serversAllRemedy([database]),
+      database === advised
+        ? 'See the remedy for the overload by short reads.'
+        : serversAllRemedy([database]),
     )
   })
 }

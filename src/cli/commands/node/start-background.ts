@@ -5,6 +5,7 @@ import { entriesOf } from '../../../databases/options.ts'
 import { checkFileOwners } from '../../../databases/local/configured-files.ts'
 import { inspectDatabasePath } from '../../../engines/duckdb/database-path.ts'
 import { loadNodeConfiguration } from '../../../node/config/options.ts'
+import type { NodeStatusView } from '../../../node/status-view.ts'
 import { jsonText } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { interruptible, LocalNode } from '../../local-node.ts'
@@ -56,9 +57,7 @@ export async function startBackground(
         await stderr.write(`warning: ${name}: ${problem.reason}\n  next: ${problem.nextStep}\n`)
     const wasToJoin = options.join !== null || options.seeds.length > 0
     if (wasToJoin && status.counters['seedsDoorsAnswered'] === 0 && status.members.alive <= 1)
-      await stderr.write(
-        `warning: The node has joined no other, so it runs alone and keeps trying.\n  next: Check the address of ${options.join === null ? '--seed' : '--join'}, and that a node runs there. rdb logs has the reason.\n`,
-      )
+      await stderr.write(aloneWarning(status, options.join === null ? '--seed' : '--join'))
     if (isJson) return await stdout.write(jsonText(status))
     const { name, http, pid } = status
     const isUp = (name: string): boolean =>
@@ -72,6 +71,14 @@ export async function startBackground(
       `${name} ${what} in the background (process ${pid}, log ${dataDir}/${nodeLogName}).\n${http === null ? '' : `Dashboard: ${http}\n`}`,
     )
   })
+}
+
+function aloneWarning({ joinProblem }: NodeStatusView, flag: string): string {
+  const reason = joinProblem === undefined ? '' : ` ${joinProblem.reason}`
+  const nextStep =
+    joinProblem?.nextStep ??
+    `Check the address of ${flag}, and that a node runs there. rdb logs has the reason.`
+  return `warning: The node has joined no other, so it runs alone and keeps trying.${reason}\n  next: ${nextStep}\n`
 }
 
 /** Waits a moment for a followed database. Returns why it is not served; nothing if it is. */

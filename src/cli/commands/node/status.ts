@@ -1,9 +1,11 @@
 /** `rdb status`: the members and databases, then the local node's health, process and counters. */
 import type { Command } from 'commander'
+import { MeshError } from '../../../base/errors.ts'
 import { versionText } from '../../../base/core/version-text.ts'
 import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { RollingRestartView } from '../../../node/restarts/views.ts'
-import { viewCommand } from '../../command.ts'
+import { viewCommand, type ViewFlags } from '../../command.ts'
+import type { LocalNode } from '../../local-node.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import {
   counted,
@@ -26,11 +28,19 @@ import { archiveText } from '../../../databases/archive/archive-text.ts'
 
 type Field = readonly [title: string, text: string]
 
+/** The JSON has no `outages`: programs read `alerts` and the problems of `databases`. */
+type ShownStatus = NodeStatusView & { readonly outages?: readonly string[] }
+
+const OUTAGES_SHOWN_MAX = 5
+
 export function configureStatus(command: Command, context: CliContext): void {
   viewCommand(command, context, {
     canWatch: true,
     examples: ['rdb status', 'rdb status --watch', 'rdb status --json | jq .counters'],
-    look: (node) => node.ask('status'),
+    look: async (node, { json }: ViewFlags): Promise<ShownStatus> => {
+      const status = await node.ask('status')
+      return json === true ? status : { ...status, outages: await askOutages(node) }
+    },
     text: (status) =>
       drawFields(
         [...nodeFields(status, context.stdout), ...counterFields(status.counters)],
@@ -39,7 +49,17 @@ export function configureStatus(command: Command, context: CliContext): void {
   })
 }
 
-function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
+async function askOutages(node: LocalNode): Promise<readonly string[]> {
+  try {
+    return await node.ask('outages')
+  } catch (error) {
+    // A node before version 0.9 lacks the method.
+    if (error instanceof MeshError && error.code === 'ERR_PROTOCOL') return []
+    throw error
+  }
+}
+
+function nodeFields(status: ShownStatus, output: TextOutput): Field[] {
   const { name, state, load, listen, http, postgres, partition, restart } = status
   const conflict = status.nameConflict
     ? `; ${output.style('yellow', 'another member has the same name')}: give each node its own --name`
@@ -58,6 +78,10 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     const reason = problem.reason.replace(/\.$/, '')
     return `\n${output.style('yellow', copy)}: ${reason}. ${problem.nextStep}`
   })
+  const { joinProblem } = status
+  const refused = joinProblem
+    ? `\n${output.style('yellow', 'alone')}: ${joinProblem.reason} ${joinProblem.nextStep}`
+    : ''
   const overload = load.overloaded
     ? `, ${output.style('yellow', 'overloaded')}${recoveryNote(load)}`
     : ''
@@ -66,7 +90,7 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     cheap?.endedAgoMs === null ? `\n${cheapOverloadText(cheap)}. ${SERVERS_ALL_ADVICE}.` : ''
   return [
     ['Name', `${name}, ${state}${conflict}`],
-    ['Members', members.join(', ')],
+    ['Members', members.join(', ') + refused],
     ...(status.probations ?? []).map((one): Field => [
       'Probation',
       output.style('yellow', probationText(one)),
@@ -133,8 +157,8 @@ function restartProgress({ nodes }: RollingRestartView): string {
   return `${back} of ${nodes.length} nodes are back${now}`
 }
 
-/** Says whether reads avoid a local copy, and puts Lifeguard's local health score in words. */
-function healthText(status: NodeStatusView, output: TextOutput): string {
+/** Names what stops writes, the avoided local copies, and Lifeguard's local health score. */
+function healthText(status: ShownStatus, output: TextOutput): string {
   const { score, max } = status.localHealth
   const lines = (status.avoidedCopies ?? [])
     .filter(({ peerId }) => peerId === status.peerId)
@@ -142,6 +166,15 @@ function healthText(status: NodeStatusView, output: TextOutput): string {
       ({ database, reason }) =>
         `${output.style('yellow', 'impaired')}: the local copy of ${database} ${reason}`,
     )
+  const { outages = [] } = status
+  const more = outages.length - OUTAGES_SHOWN_MAX
+  lines.unshift(
+    ...outages.slice(0, OUTAGES_SHOWN_MAX).map((text) => `${output.style('red', 'bad')}: ${text}`),
+    ...(more > 0 ? [`and ${more} more; see rdb doctor`] : []),
+  )
+  // A quota or a read-only mount stops the history although the disk has room.
+  if (outages.length === 0 && status.alerts.some(({ rule }) => rule === 'disk'))
+    lines.push(`${output.style('yellow', 'impaired')}: this node cannot write to its disk`)
   if (score > 0)
     lines.push(
       `${output.style('yellow', score >= max ? 'bad' : 'impaired')} (${score} of ${max}): this node runs late or misses answers, so it waits ${score + 1} times as long before it suspects a member`,

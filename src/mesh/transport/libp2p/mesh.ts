@@ -258,6 +258,11 @@ export class Mesh implements PeerStreams {
     return hostPort((await this.#connections.dialAgain(peer)).remoteAddr)
   }
 
+  /** The last dial that failed because of a key, a cluster label or a wire version, or null. */
+  get refusal(): Connections['refusal'] {
+    return this.#connections.refusal
+  }
+
   remoteEnds(peerId: string): RemoteEnds {
     return this.#connections.remoteEnds(peerId)
   }

@@ -1,7 +1,18 @@
 /** The host of a PostgreSQL primary dies: other nodes name it until a replica is promoted. */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { connect } from 'node:net'
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type NodeProcess, TestMesh, until } from '../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
+
+/** Sends a CancelRequest, as a driver does at its timeout. */
+function cancel(client: pg.Client): void {
+  const { processID, secretKey } = client as unknown as Record<'processID' | 'secretKey', number>
+  const request = Buffer.alloc(16)
+  for (const [at, word] of [16, 80877102, processID, secretKey].entries())
+    request.writeInt32BE(word, 4 * at)
+  connect(client.port, client.host).end(request)
+}
 
 describe.skipIf(postgresBin === null)('PostgreSQL without a primary', () => {
   let primary: TestServer
@@ -17,6 +28,39 @@ describe.skipIf(postgresBin === null)('PostgreSQL without a primary', () => {
     await mesh.stop()
     await replica.remove()
     await primary.remove()
+  })
+
+  it('names an expired password of its own role to a client that cancels its write', async () => {
+    await primary.sql("CREATE ROLE expiring LOGIN PASSWORD 'secret' IN ROLE pg_monitor")
+    await primary.allow([
+      'host all expiring 127.0.0.1/32 scram-sha-256',
+      'host all,replication all 127.0.0.1/32 trust',
+    ])
+    const hosts = `127.0.0.1:${primary.port},127.0.0.1:${replica.port}`
+    const node = await mesh.start('app', {
+      env: { PGPASSWORD: 'secret' },
+      args: ['--postgres-listen', '127.0.0.1:0'],
+      databaseArgs: ['--db', `*=postgres://expiring@${hosts}/users?servers=all`],
+    })
+    await node.ready()
+    const address = await until('the port', async () => (await node.status()).postgres)
+    const client = new pg.Client(`postgres://ann@${address}/users`)
+    await client.connect()
+    onTestFinished(() => client.end())
+    expect((await node.rdbHere(['doctor'])).stdout).not.toContain('serves no database')
+    await primary.sql("ALTER ROLE expiring VALID UNTIL '2000-01-01'")
+    await primary.sql(
+      "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'expiring'",
+    )
+    await until('bad health', async () =>
+      /Health: +bad: \w+ has no primary/.test((await node.rdbHere(['status'])).stdout),
+    )
+    const write = client.query('CREATE TABLE t ()').catch((error: unknown) => error)
+    const cancelling = setInterval(() => cancel(client), 500)
+    expect(await write.finally(() => clearInterval(cancelling))).toMatchObject({
+      code: '57014',
+      detail: expect.stringContaining('own role is wrong, or has expired'),
+    })
   })
 
   it('raises an alert that ends with the promotion', async () => {

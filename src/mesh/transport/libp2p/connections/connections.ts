@@ -72,6 +72,7 @@ export class Connections {
   readonly #handlers: Array<(event: ConnectionEvent) => void> = []
   /** Ends each dial under way, whose look-up may take long. */
   readonly #dialling = new Set<AbortController>()
+  #refusal: MeshError | null = null
   /** Null until `setMembers` is called, as in a client. */
   #members: readonly PeerAddresses[] | null = null
   #sweepTimer: Timer | null = null
@@ -332,6 +333,11 @@ export class Connections {
   }
 
   /** Makes the dials one after the other, until one succeeds. */
+  /** The last handshake that a node has refused, unless a dial has succeeded since. */
+  get refusal(): MeshError | null {
+    return this.#refusal
+  }
+
   async #dial(
     findDials: (signal: AbortSignal) => Multiaddr[][] | Promise<Multiaddr[][]>,
     target: string,
@@ -347,7 +353,9 @@ export class Connections {
       const errors: unknown[] = []
       for (const addresses of await findDials(either)) {
         try {
-          return await this.#dialOnce(addresses, target, { signal: either, force })
+          const connection = await this.#dialOnce(addresses, target, { signal: either, force })
+          this.#refusal = null
+          return connection
         } catch (error) {
           if (either.aborted) throw error
           errors.push(error)
@@ -362,7 +370,10 @@ export class Connections {
       if (signal?.aborted === true && reason === signal.reason) throw reason
       const [inUse] = encrypters.keys
       const fingerprint = inUse === undefined ? null : keyFingerprint(inUse)
-      throw explainDialError(reason, { target, fingerprint })
+      const error = explainDialError(reason, { target, fingerprint })
+      if (error.code === 'ERR_CLUSTER_KEY') this.#refusal = error
+      else if (this.#refusal?.details['target'] === target) this.#refusal = null
+      throw error
     } finally {
       this.#dialling.delete(own)
     }

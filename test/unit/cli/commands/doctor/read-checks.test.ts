@@ -1,6 +1,10 @@
 import { expect, it } from 'vitest'
-import { tunnelFindings } from '../../../../../src/cli/commands/doctor/read-checks.ts'
+import {
+  cheapReadsFinding,
+  tunnelFindings,
+} from '../../../../../src/cli/commands/doctor/read-checks.ts'
 import { ReadShares } from '../../../../../src/queries/routing/read-shares.ts'
+import { fake } from '../../../../support/drivers.ts'
 
 it.each([
   [2_000, 1_000, [expect.stringMatching(/^50% of the reads of shop .*servers=all'$/)]],
@@ -14,4 +18,15 @@ it.each([
   }
   const findings = tunnelFindings([{ database: 'shop', reads: shares.recent('shop')! }])
   expect(findings.map(({ text, remedy }) => `${text} ${remedy}`)).toEqual(expected)
+})
+
+it('does not repeat the remedy for an overload by short reads', () => {
+  const overload = { databases: ['shop'], readsPerSecond: 4_000, endedAgoMs: null }
+  const status = { cheapReads: { databases: ['shop'], overload } }
+  const reads = { windowMs: 1, total: 2_000, shortThroughPeers: 1_000, servers: [], stays: [] }
+  const findings = [
+    cheapReadsFinding(fake(status)),
+    ...tunnelFindings([{ database: 'shop', reads }], status),
+  ]
+  expect(findings.map((one) => one?.remedy?.includes('servers=all'))).toEqual([true, false])
 })
