@@ -183,7 +183,7 @@ export class Dispatch {
       const hasTime = Math.floor(round.deadlineMs - clock.nowMs()) > 0
       // If the local server has already failed during this query, allow no reconnect attempts.
       const breaks = lost === null ? outcome.breaks : null
-      throw exhaustedError(request, { failed: failedAttempts, breaks }, hasTime)
+      throw exhaustedError(request, { ...outcome, failed: failedAttempts, breaks }, hasTime)
     }
     this.counts.countLocal(request, ifNobody, this.#isPrivate(request))
     const reason = `${report.reason}; no peer could answer`

@@ -10,6 +10,8 @@ export interface Exhausted {
    * retried after reconnecting, or if no connection failed.
    */
   readonly breaks: number | null
+  /** The next step that a primary has given when it refused a write. */
+  readonly nextStep?: string | undefined
 }
 
 export class ExhaustedError extends MeshError {
@@ -27,7 +29,7 @@ export class ExhaustedError extends MeshError {
 
 export function exhaustedError(
   request: Routable,
-  { failed, breaks }: Exhausted,
+  { failed, breaks, nextStep }: Exhausted,
   hasTime: boolean,
 ): MeshError {
   // If every node denied permission, use their messages as they are: each names its node and rule.
@@ -45,6 +47,7 @@ export function exhaustedError(
         ...(isStatement(request) ? {} : { started: 'no' }),
       },
       breaks,
+      ...(nextStep !== undefined && { nextStep }),
     },
   )
 }

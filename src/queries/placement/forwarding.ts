@@ -10,7 +10,7 @@ import type { Hedging } from '../routing/core/hedging.ts'
 import { background } from '../../base/background.ts'
 import { BREAKS_MAX } from '../routing/core/reconnect-tries.ts'
 import type { RetryBudget } from '../routing/core/retry-budget.ts'
-import { toError, MeshError } from '../../base/errors.ts'
+import { ERRORS, toError, MeshError } from '../../base/errors.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import { SilentPeers, type SilentPeersDeps } from '../../query-protocol/client/silent-peers.ts'
 import type { QueryWatch } from '../../query-protocol/types.ts'
@@ -131,6 +131,8 @@ interface Walk {
   /** Wakes the forwarding loop while it waits for a response, to hedge or to leave a hung peer. */
   wake: (() => void) | null
   breaks: number
+  /** Advice from a primary that refused the write, for the final error. */
+  nextStep: string | undefined
   /** Delay before the read is also sent to a second peer; null if no hedge is pending. */
   hedgeDelayMs: number | null
 }
@@ -195,6 +197,7 @@ export class Forwarding {
       silenced: [],
       wake: null,
       breaks: 0,
+      nextStep: undefined,
       hedgeDelayMs: isHedged ? hedging.delayMs : null,
     }
     const { running, failed } = walk
@@ -205,7 +208,8 @@ export class Forwarding {
       for (;;) {
         if (running.size === 0) {
           const step = this.#nextStep(walk)
-          if (step === undefined) return { kind: 'exhausted', failed, breaks: breaksOf(walk) }
+          if (step === undefined)
+            return { kind: 'exhausted', failed, breaks: breaksOf(walk), nextStep: walk.nextStep }
           this.#start(walk, step, false)
         }
         const settled = await this.#nextSettled(walk)
@@ -312,6 +316,8 @@ export class Forwarding {
       (code === 'ERR_TRANSACTION_UNSUPPORTED' || code === 'ERR_FORBIDDEN')
     if (isRefusedPart || isFoundToWrite(request, error)) throw error
     failed.push({ peerId, name, code, message })
+    if (code === 'ERR_NOT_PRIMARY' && error.nextStep !== ERRORS[code].nextStep)
+      walk.nextStep = error.nextStep
     if (code === 'ERR_OVERLOADED' && !lastResort && asksAgain)
       steps.push({ peerId, lastResort: true })
     // Failover is safe if the request never started, or was only a BEGIN or a connection attempt.
