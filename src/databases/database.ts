@@ -440,6 +440,11 @@ export class Database {
     return this.#waitingWrites.untilEmpty(untilMs)
   }
 
+  /** Whether the DuckDB primary at a peer runs, and can open its file. */
+  opensFileAt(peerId: string): Promise<boolean> {
+    return this.#atPeer(peerId).opensFile()
+  }
+
   /** Why the node's server gets no writes although it answers as a primary; otherwise null. */
   refusedPrimary(peerId: string): RefusedPrimary | null {
     return this.#writer.refused(peerId)

@@ -20,6 +20,8 @@ import type { PrimaryMemories } from './writer/primaries-file.ts'
 const STARTING_MS = 5_000
 
 export interface DatabasesListener {
+  /** A local copy was added, and is about to be announced. */
+  handleAdded?(): void
   /** A local copy was added or removed, or its announced state has changed. */
   handleOffers?(offers: readonly DatabaseOffer[]): void
   /** Peers should get a load report now: the ready copies have changed, or a lag has by much. */
@@ -152,6 +154,7 @@ export class Databases {
   /** A database was registered at this node. */
   handleAdded(engine: QueryEngine, settings?: ReadSettings): void {
     this.#serve(engine, settings)
+    this.listeners.notify((listener) => listener.handleAdded?.())
     this.#settle()
   }
 

@@ -21,7 +21,8 @@ import { checkExposure, reachableUdp } from '../mesh/transport/sockets.ts'
 import { loadProtection } from '../servers/http/protection/protection.ts'
 import { loadPostgresTls } from '../servers/postgres/protection.ts'
 import { checkSocketFolder } from '../servers/postgres/unix-socket.ts'
-import { checkComplete } from './backup/folder-check.ts'
+import { checkNotDisplaced } from '../mesh/membership/displacement.ts'
+import { checkComplete, peerIdIn } from './backup/folder-check.ts'
 import type { NodeOptions } from './config/options.ts'
 
 export interface StartProblem {
@@ -77,6 +78,9 @@ async function problemsOf({ area, run }: Check): Promise<readonly StartProblem[]
 
 async function checkFiles(dataDir: string): Promise<void> {
   checkComplete(dataDir)
+  // A damaged key has a check of its own.
+  const peerId = await peerIdIn(dataDir).catch(() => null)
+  if (peerId !== null) await checkNotDisplaced(dataDir, peerId)
   await loadPeerLists(dataDir)
 }
 

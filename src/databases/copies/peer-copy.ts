@@ -6,7 +6,7 @@ import type { ServerLink } from '../../engines/postgres/links/server-link.ts'
 import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
 import type { DatabaseDeps } from '../database-deps.ts'
 import { decodeDefaults, decodeStamp, DEFAULTS, DEFAULTS_STAMP } from '../writer/wire/defaults.ts'
-import { decodeStandbys, FATE, STALENESS, STANDBYS } from '../writer/wire/position.ts'
+import { decodeStandbys, FATE, OPEN, STALENESS, STANDBYS } from '../writer/wire/position.ts'
 import type { Writer } from '../writer/writer.ts'
 import { NO_SETTINGS, type Borrowing, type Copy, type Fate } from './copy.ts'
 import { offerIn } from './remote-copies.ts'
@@ -97,6 +97,12 @@ export class PeerCopy implements Copy {
 
   async standbys(): Promise<StandbysAnswer | null> {
     return decodeStandbys((await this.#ask(STANDBYS)) ?? '')
+  }
+
+  /** A node before 0.9 gives an empty answer, which only shows that it runs. */
+  async opensFile(): Promise<boolean> {
+    const answer = await this.#ask(OPEN)
+    return answer === OPEN || answer === ''
   }
 
   #ask(about: string): Promise<string | null> {

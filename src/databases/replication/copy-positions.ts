@@ -33,6 +33,8 @@ export class CopyPositions implements FailoverServer {
   readonly #role: () => SourceRole | FollowerRole
   readonly #startedUs: number
   #refusal: string | null = null
+  /** Whether the source was refused as a copy of the source in use, while that was running. */
+  isClone = false
 
   constructor(database: string, role: () => SourceRole | FollowerRole, startedWallMs: number) {
     this.#database = database
@@ -75,7 +77,8 @@ export class CopyPositions implements FailoverServer {
     return this.#role().kind === 'source' ? await this.current() : null
   }
 
-  handlePrimary({ refusal }: PrimaryState): void {
+  handlePrimary({ refusal, isClone = false }: PrimaryState): void {
+    this.isClone = isClone
     this.#refusal = refusal
   }
 

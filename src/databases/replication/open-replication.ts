@@ -188,7 +188,7 @@ export async function openReplication(
     start: () => {
       const { check } = secondPrimaries
       membership.listeners.add({ handleEvent: check, handleJoined: check })
-      databases.listeners.add({ handleOffers: check, handleReadiness: check })
+      databases.listeners.add({ handleAdded: check, handleOffers: check, handleReadiness: check })
       check()
       databases.listeners.add({ handleOffers: startAll })
       load.listeners.add({ handleReading: warmUpFollowers })

@@ -260,9 +260,9 @@ export class Replica implements Publisher {
     return this.#copyRole
   }
 
-  /** Whether the copy is a writable DuckDB file that nobody has followed yet. */
-  get isPlainPrimary(): boolean {
-    return this.#copyRole.kind === 'plain' && this.#own?.role === 'primary'
+  /** Whether the copy has a writable DuckDB file of its own, whether or not it may take writes. */
+  get hasPrimaryFile(): boolean {
+    return this.#own?.role === 'primary'
   }
 
   get source(): Source | null {
@@ -277,9 +277,9 @@ export class Replica implements Publisher {
     return this.#copyRole.kind === 'follower' ? this.#copyRole.follower : null
   }
 
-  /** Null for a plain copy. */
+  /** Null for a plain copy, and for a primary that has stepped back. */
   get positions(): CopyPositions | null {
-    return this.#copyRole.kind === 'plain' ? null : this.#positions
+    return this.#copyRole.kind === 'plain' || this.stepBack.isActive ? null : this.#positions
   }
 
   /** Null until a follower has its first state. */
@@ -299,7 +299,8 @@ export class Replica implements Publisher {
   /** Why the copy serves nothing; null if it does. */
   get unready(): MeshError | null {
     const { follower } = this
-    if (follower === null) return this.stepBack.refusal ?? this.lease?.wrongData ?? null
+    if (follower === null)
+      return this.stepBack.refusal ?? this.lease?.wrongData ?? this.#cloneRefusal
     if (follower.served !== null) return null
     const { doneBytes = 0, totalBytes = 0 } = follower.progress ?? {}
     const share = totalBytes === 0 ? '' : ` (${Math.floor((100 * doneBytes) / totalBytes)} %)`
@@ -308,6 +309,16 @@ export class Replica implements Publisher {
     const what = activity === 'checking' || activity === 'mending' ? work[activity] : null
     const message = `this copy of ${this.database} is ${what ?? 'still being fetched'}${share}`
     return (totalBytes === 0 ? follower.problem : null) ?? notStarted('ERR_NOT_SERVING', message)
+  }
+
+  /** A clone's file lacks the writes since it was copied. With a lease, it steps down by itself. */
+  get #cloneRefusal(): MeshError | null {
+    const { positions, database } = this
+    if (positions?.isClone !== true || !this.hasPrimaryFile || this.lease !== null) return null
+    return notStarted(
+      'ERR_NOT_SERVING',
+      `this copy of ${database} is not served: ${positions.refusal}`,
+    )
   }
 
   onChange(listener: () => void): () => void {
@@ -344,6 +355,8 @@ export class Replica implements Publisher {
     if (this.follower !== null) return await this.follower.answerState(question)
     if (this.source === null && question.held !== null)
       throw refusalError('other-database', database, name)
+    const steppedBack = this.stepBack.refusal
+    if (steppedBack !== null) throw steppedBack
     const source = this.source ?? (await this.#found())
     const { refusal } = this.#positions
     if (refusal !== null)

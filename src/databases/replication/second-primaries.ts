@@ -1,9 +1,11 @@
 /**
- * Keeps a plain DuckDB primary from becoming a second writer, as on a cloned machine with a new
- * identity. core/first-primary.ts decides which primary steps back.
+ * Keeps a DuckDB primary from becoming a second writer, as on a cloned machine with a new identity.
+ * core/first-primary.ts decides which primary steps back. If both primaries are sources of
+ * followers, writer/core/primary-choice.ts decides by their histories instead.
  *
  * A primary steps back at once, so that it takes no write. That becomes permanent when the other
- * primary answers a ping: the other one may also be a crashed node that this node replaces.
+ * node confirms that it has its file open. Until then, it may be a crashed node that this node
+ * replaces, or a node that serves the very same file.
  */
 import { background } from '../../base/background.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -19,7 +21,7 @@ import type { Replica } from './replica.ts'
 const RECHECK_MS = 250
 
 interface SecondPrimariesDeps {
-  readonly membership: Pick<MembershipPlane, 'members' | 'mesh' | 'nameOf'>
+  readonly membership: Pick<MembershipPlane, 'members' | 'mesh' | 'nameOf' | 'self'>
   readonly databases: Pick<Databases, 'get'>
   readonly replicas: () => readonly Replica[]
   readonly clock: Clock
@@ -68,9 +70,11 @@ export class SecondPrimaries {
 
   /** Returns whether the copy must be checked again soon. */
   #check(replica: Replica): boolean {
-    const { membership, clock } = this.#deps
+    const { membership, databases, clock } = this.#deps
     const { stepBack } = replica
-    if (!replica.isPlainPrimary || stepBack.isPermanent) return false
+    // A follower that takes the writes over is no newcomer.
+    if (replica.follower !== null) this.#established.set(replica, null)
+    if (!replica.hasPrimaryFile || stepBack.isPermanent) return false
     const rivals = this.#rivalsOf(replica)
     if (rivals.length === 0) {
       const isServing = membership.members.selfState === 'alive' && replica.engine?.isReady()
@@ -78,7 +82,10 @@ export class SecondPrimaries {
       stepBack.cancel()
       return false
     }
-    const isNew = !this.#established.has(replica)
+    const isInUse = databases.get(replica.database).primary?.peerId === membership.self.peerId
+    const isNew = !this.#established.has(replica) && !isInUse
+    // Followers depend on a source that is in use, so the plain primary steps back.
+    if (replica.source !== null && !isNew) return false
     const sinceMs = this.#established.get(replica) ?? clock.nowMs()
     if (!isNew) this.#established.set(replica, sinceMs)
     const { peerId, datagramEpoch: startedMs } = membership.members.self.record
@@ -93,13 +100,15 @@ export class SecondPrimaries {
 
   async #confirm(replica: Replica, keeper: string): Promise<void> {
     if (this.#confirming.has(replica)) return
-    const { membership, log } = this.#deps
+    const { membership, databases, log } = this.#deps
     const { database, stepBack } = replica
     this.#confirming.add(replica)
     try {
+      // The ping opens the connection that the question below needs.
       await membership.mesh.ping(keeper)
-      // If the other node holds this very file, the two nodes take turns and cannot drift apart.
-      await replica.engine?.warmUp()
+      // DuckDB locks a primary's file, so two files that are open at once are different files.
+      await replica.engine?.open()
+      if (!(await databases.get(database).opensFileAt(keeper))) return
       const isStillRival = this.#rivalsOf(replica).some(({ peerId }) => peerId === keeper)
       if (isStillRival && !this.#isStopped) await stepBack.makePermanent()
     } catch (error) {
@@ -109,12 +118,15 @@ export class SecondPrimaries {
     }
   }
 
-  #rivalsOf({ database }: Replica): Claimant[] {
+  #rivalsOf({ database, source }: Replica): Claimant[] {
     return this.#deps.databases
       .get(database)
       .candidates()
       .filter(({ offer, role, ready }) => offer.engine === 'duckdb' && role === 'primary' && ready)
-      .filter(({ state }) => state !== 'failed')
+      .filter(
+        ({ state, offer }) =>
+          state !== 'failed' && (source === null || copyRoleOf(offer) === 'plain'),
+      )
       .map(({ peerId, member, offer }) => ({
         peerId,
         startedMs: member.signed.record.datagramEpoch,

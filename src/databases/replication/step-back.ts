@@ -45,7 +45,7 @@ export class StepBack {
       'ERR_NOT_SERVING',
       `${path} is not served, because ${this.#keeper} was already the primary of ${database}`,
       {
-        nextStep: `To make this node a follower, run rdb db:unregister ${database} and rdb db:follow ${database} here; the file stays. If this file has the right data, unregister the other one and run rdb db:promote ${database} here.`,
+        nextStep: `To make this node a follower, run rdb db:unregister ${database} and rdb db:follow ${database} here; the file stays. If this file has the right data, stop ${this.#keeper} permanently or unregister ${database} there, and run rdb db:promote ${database} here.`,
         details: { database, started: 'no' },
       },
     )
@@ -95,7 +95,7 @@ export class StepBack {
     }
   }
 
-  /** An operator has promoted the copy. */
+  /** An operator has promoted or unregistered the copy. */
   async end(): Promise<void> {
     await rm(stepBackPathOf(this.#deps.folder), { force: true })
     this.#isPermanent = false

@@ -1,5 +1,6 @@
 /** Answers the questions of wire/position.ts about the local copy. */
 import type { Database } from '../database.ts'
+import { ReplicatedEngine } from '../replication/replicated-engine.ts'
 import { DEFAULTS, DEFAULTS_STAMP, encodeDefaults } from './wire/defaults.ts'
 import {
   COMMITTED,
@@ -9,6 +10,7 @@ import {
   FATE,
   NEXT_TRANSACTION,
   NO_POSITION,
+  OPEN,
   OVERDUE,
   POSITION_BYTES_MAX,
   SHOWN,
@@ -26,6 +28,16 @@ export async function answerAbout(database: Database, about: string | null): Pro
     return (await positions.shownHere()) ?? (positions.isOverdueHere ? OVERDUE : NO_POSITION)
   if (about === COMMITTED) return (await positions.committedHere()) ?? NO_POSITION
   if (about === STANDBYS) return encodeStandbys((await local?.standbys()) ?? null)
+  if (about === OPEN) {
+    const engine = local?.engine instanceof ReplicatedEngine ? local.engine.replica.engine : null
+    // The copy reports why its file does not open.
+    return (
+      (await engine?.open().then(
+        () => OPEN,
+        () => NO_POSITION,
+      )) ?? NO_POSITION
+    )
+  }
   if (about === DEFAULTS) {
     const defaults = (await local?.defaults?.read()) ?? null
     return defaults === null ? NO_POSITION : encodeDefaults(defaults, POSITION_BYTES_MAX)

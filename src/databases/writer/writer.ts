@@ -54,7 +54,8 @@ export class Writer {
   #choice: PrimaryChoice
   /** The last announcement of each server, also of those that are gone. */
   readonly #announced = new Map<string, AnnouncedServer & { readonly copy: RoleReport }>()
-  #cluster: string | null = null
+  /** The cluster whose servers all take writes; null if the database has a single primary. */
+  cluster: string | null = null
   /** The nodes whose server belongs to the cluster, and those among them that were replaced. */
   #members = new Map<string, { readonly isReplaced: boolean }>()
   /** Names the servers that `#choice` covers; empty if it covers all. */
@@ -76,11 +77,6 @@ export class Writer {
 
   get inUse(): PrimaryInUse | null {
     return this.#choice.inUse
-  }
-
-  /** The cluster whose servers all take writes; null if the database has a single primary. */
-  get cluster(): string | null {
-    return this.#cluster
   }
 
   /** The Citus group of a member's server; null for any other. */
@@ -216,7 +212,7 @@ export class Writer {
   #regroup(): void {
     const { peerId: self } = this.#deps.self
     const servers = [...this.#announced.values()]
-    const cluster = (this.#cluster = clusterInUse(servers, this.#announced.get(self)))
+    const cluster = (this.cluster = clusterInUse(servers, this.#announced.get(self)))
     this.#members = new Map(
       servers
         .filter((server) => cluster !== null && isMember(server, cluster, servers))
@@ -236,7 +232,7 @@ export class Writer {
 
   #refusalOf(peerId: string): Refusal | null {
     const refusal = this.#choice.refusalOf(peerId)
-    if (this.#cluster === null) return refusal
+    if (this.cluster === null) return refusal
     if (this.#announced.get(peerId)?.report?.state !== 'primary') return null
     const member = this.#members.get(peerId)
     if (member === undefined) return 'other-cluster'
@@ -246,26 +242,27 @@ export class Writer {
   }
 
   /**
-   * Warns when a node becomes a further ready primary: writes go to either, and the copies differ
-   * from then on. A rolling restart allows it for a moment, so this is only a warning. A server
-   * that is down keeps its role but takes no writes, so it does not count.
+   * Warns when a node becomes a further ready primary. A server that is down keeps its role but
+   * takes no writes, so it does not count.
    */
   checkRivals({ peerId, name }: NamedNode, offer: DatabaseOffer | null): void {
     const { database, isReady, log } = this.#deps
     const wasClaimant = this.#claimants.delete(peerId)
     if (offer?.role !== 'primary' || !isReady(peerId)) return
-    if (this.#cluster !== null || offer.server?.cluster !== undefined) return
+    if (this.cluster !== null || offer.server?.cluster !== undefined) return
     // A DuckDB primary that was taken over acknowledges nothing, so it is no rival.
     const isRival = (other: string): boolean =>
       isReady(other) && (offer.engine !== 'duckdb' || this.#choice.refusalOf(other) !== 'replaced')
     if (!wasClaimant && isRival(peerId) && [...this.#claimants].some(isRival)) {
-      const nextStep =
+      const outcome =
         offer.engine === 'postgres'
-          ? 'stop one of the two servers, or make it a replica of the other'
-          : 'start all but one with role=replica'
+          ? 'writes go to either, and the copies differ; stop one of the two servers, or make it a replica of the other'
+          : offer.engine === 'duckdb'
+            ? 'the later primary now stops serving its file, unless its node is older than version 0.9; start all but one with role=replica'
+            : 'writes go to either, and the copies differ; start all but one with role=replica'
       log.warn(
         { peerId, name },
-        `${name} is a second primary of the database ${database}: writes go to either, and the copies differ; ${nextStep}`,
+        `${name} is a second primary of the database ${database}: ${outcome}`,
       )
     }
     this.#claimants.add(peerId)
@@ -306,7 +303,8 @@ export class Writer {
       inUse,
       ...(inUse !== null && { writers: [inUse.peerId, ...twins] }),
       isUp: inUse === null || this.#choice.isPrimaryUp,
-      ...(this.#cluster !== null && { hasEquals: true }),
+      ...(this.cluster !== null && { hasEquals: true }),
+      ...(this.#choice.isClone(peerId) && { isClone: true }),
     })
     local?.handlePrimary(stateOf(self.peerId))
     for (const { address, engine } of this.#listed) engine.failover.handlePrimary(stateOf(address))
@@ -341,7 +339,7 @@ export class Writer {
     const isFiles = this.#servers.get(peerId)?.engine === 'duckdb'
     const describe = isFiles ? describeUnusedSource : describeRefusal
     // The choice of a member covers only its own group.
-    const isCovered = this.#cluster === null || peerId === this.#deps.self.peerId
+    const isCovered = this.cluster === null || peerId === this.#deps.self.peerId
     return refusal === null
       ? null
       : describe(refusal, {

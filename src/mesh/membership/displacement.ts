@@ -14,7 +14,7 @@ import type { Datagrams } from '../transport/datagrams.ts'
 import type { Mesh } from '../transport/libp2p/mesh.ts'
 import type { Membership } from './core/membership.ts'
 
-const FILE_NAME = 'identity-in-use.json'
+export const DISPLACED_FILE = 'identity-in-use.json'
 
 interface DisplacementDeps {
   readonly mesh: Pick<Mesh, 'identityGuard' | 'peerId' | 'setAllowed'>
@@ -61,16 +61,17 @@ export class Displacement {
     stopJoining()
     mesh.setAllowed(() => false)
     datagrams.setAllowed(() => false)
-    const saved = writeJsonFile(join(dataDir, FILE_NAME), { peerId: mesh.peerId, address }).catch(
-      (error: unknown) => log.warn({ err: error }, `${FILE_NAME} could not be written`),
-    )
+    const saved = writeJsonFile(join(dataDir, DISPLACED_FILE), {
+      peerId: mesh.peerId,
+      address,
+    }).catch((error: unknown) => log.warn({ err: error }, `${DISPLACED_FILE} could not be written`))
     this.#happened.resolve(saved.then(() => identityInUse(dataDir, `runs at ${address}`)))
   }
 }
 
 /** @throws MeshError ERR_IDENTITY_IN_USE if an earlier start with this identity was displaced */
 export async function checkNotDisplaced(dataDir: string, ownPeerId: string): Promise<void> {
-  const saved = await readJsonFile(join(dataDir, FILE_NAME), {
+  const saved = await readJsonFile(join(dataDir, DISPLACED_FILE), {
     bytesMax: 4_096,
     read: ({ peerId, address }) => (typeof address === 'string' ? { peerId, address } : null),
     nextStep: remedy(dataDir),
@@ -88,5 +89,5 @@ function identityInUse(dataDir: string, where: string): MeshError {
 }
 
 function remedy(dataDir: string): string {
-  return `To run this machine as a new node, delete ${join(dataDir, IDENTITY_FILE)} and give it its own --name. To replace the other process with this one and its data, stop that process permanently and delete ${join(dataDir, FILE_NAME)}.`
+  return `To run this machine as a new node, delete ${join(dataDir, IDENTITY_FILE)} and give it its own --name. To replace the other process with this one and its data, stop that process permanently and delete ${join(dataDir, DISPLACED_FILE)}.`
 }

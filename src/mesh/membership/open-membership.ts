@@ -103,7 +103,10 @@ export interface MembershipPlane extends AccessControl, Stoppable, Omit<Joining,
   addressesOf(peerId: string): readonly string[]
   /** Begins to answer peers and to learn from them. */
   start(): Promise<void>
-  /** Joins through the seeds, or runs alone when none answers. @throws MeshError ERR_IDENTITY_IN_USE */
+  /**
+   * Joins through the seeds, or runs alone when none answers.
+   * @throws MeshError ERR_IDENTITY_IN_USE
+   */
   join(): Promise<void>
   /** Whether a seed may lead to another node. */
   hasSeeds(): boolean
@@ -296,6 +299,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
         )
         await seeds.join()
         await displacement.check()
+        if (!seeds.hasOthers && saved.length === 0) mesh.identityGuard?.handleFounded()
         // Members count as failed only after the attempt to reach them.
         driver.restore(saved)
         driver.becomeAlive()

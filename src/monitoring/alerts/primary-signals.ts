@@ -1,5 +1,6 @@
 /** Signals about databases with more than one primary. */
 import type { Signal } from './core/alert-book.ts'
+import { RIVALRY_MS } from '../../databases/replication/core/first-primary.ts'
 import { isFormerSource, rivalPrimaries } from '../../databases/writer/rival-primaries.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
@@ -22,11 +23,14 @@ export function primarySignals(
       database,
       // Nobody but the user knows which of them has the right data.
       node: null,
+      // The later of two primaries needs a moment to step back.
+      graceMs: 2 * RIVALRY_MS,
       text: `${listOfNames(nodes)} take writes, and their data drift apart`,
     })),
     ...refusedPrimaries.map(({ database, node, isSource, reason }) => ({
       database,
       node,
+      graceMs: isFormer(node, database) ? STEP_DOWN_MS : 0,
       text: `${isSource === true ? `the copy on ${node} is not used` : `the server of ${node} gets no writes`}: ${reason}`,
     })),
   ]
@@ -35,7 +39,7 @@ export function primarySignals(
     subject,
     node: problems[0]?.node ?? null,
     value: 1,
-    graceMs: problems.every(({ node }) => isFormer(node, subject)) ? STEP_DOWN_MS : 0,
+    graceMs: Math.min(...problems.map(({ graceMs }) => graceMs)),
     detail: problems.map(({ text }) => text).join('; '),
   }))
 }

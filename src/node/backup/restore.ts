@@ -8,6 +8,7 @@ import { basename, dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { globSync } from '../../base/files/glob.ts'
+import { DISPLACED_FILE } from '../../mesh/membership/displacement.ts'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import { syncFolder, writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { openDataFolder } from '../../base/files/data-folder.ts'
@@ -240,7 +241,7 @@ async function entriesToReplace(
     // DuckDB would replay the log of an earlier file into the restored one.
     if (savedDatabases.includes(databaseOf(name))) return databases.includes(databaseOf(name))
     const fileClass = classOf(name)
-    if (fileClass === 'recreated') return false
+    if (fileClass === 'recreated') return name === DISPLACED_FILE
     if (fileClass === 'database') return staged.some(isAt)
     return fileClass !== null || hasListedFiles(name) || staged.some(isAt)
   })

@@ -260,6 +260,7 @@ export class DatabaseRegistry {
         `${nodeName()} does not serve ${name}${didYouMean(name, [...this.#databases.keys()])}`,
       )
     const notes = isSaved ? ((await nextStart?.unregister(name)) ?? []) : []
+    if (engine instanceof ReplicatedEngine) await engine.replica.stepBack.end()
     let ended = 0
     if (closing !== null) {
       log.info({ database: name, running: uses.running(name) }, `unregistered ${name}`)

@@ -1,5 +1,5 @@
-/** A copy of a node's folder is started beside the original, with its identity or with a new one. */
-import { cp, readFile, rm, writeFile } from 'node:fs/promises'
+/** A copy of a node's folder starts beside the original, with the same identity or a new one. */
+import { appendFile, cp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { TestMesh, until, type NodeProcess } from '../../support/processes/nodes.ts'
@@ -106,6 +106,26 @@ describe('a clone with a new identity', () => {
     expect(await clone.rdb(['db:promote', 'shop'])).toMatchObject({ code: 0 })
     await insert(web, 5)
     expect(await idsAt(web)).toBe('ids:1,5')
+  })
+
+  it('does not displace the original by having a history of its own', async () => {
+    await takeSnapshot()
+    await rm(inClone('identity.key'))
+    await appendFile(inClone('reedbase.yaml'), '    keep: 1h\n')
+    const clone = await startServing('clone')
+    await until('the warning', async () => (await clone.log()).includes('was already the primary'))
+    await insert(clone, 3)
+    expect([await idsAt(original), await idsAt(web)]).toEqual(['ids:1,2,3', 'ids:1,2,3'])
+  })
+
+  it('takes over from a node that has served the very same file', async () => {
+    await takeSnapshot()
+    await rm(inClone('identity.key'))
+    await cp(join(original.dataDir, 'reedbase.yaml'), inClone('reedbase.yaml'))
+    await startServing('clone')
+    await insert(web, 3)
+    await stop(original)
+    await until('the takeover', async () => (await idsAt(web)) === 'ids:1,2,3')
   })
 
   it('replaces a primary that has just crashed', async () => {

@@ -59,6 +59,7 @@ export class Disk {
   process: Process | null = null
   failure: { readonly code: FailureCode; readonly ratio: number } | null = null
   syncMsMax = 4
+  syncMsMin = 0
   /** Called before each asynchronous call that writes. It may end the process. */
   onWrite: () => void = () => undefined
   readonly #scheduler: Scheduler
@@ -87,7 +88,7 @@ export class Disk {
     const { process } = this
     const scheduler = this.#scheduler
     if (kind !== 'read') this.onWrite()
-    if (kind === 'sync') await process?.sleep(scheduler.random() * this.syncMsMax)
+    if (kind === 'sync') await process?.sleep(this.syncMsMin + scheduler.random() * this.syncMsMax)
     else if (process?.isRunning === false || scheduler.chance(0.05)) await process?.sleep(1)
     return this.call(kind, work)
   }

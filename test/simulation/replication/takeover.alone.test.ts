@@ -217,12 +217,12 @@ describe('the synchronous follower', () => {
     script({ nodes: 3 }, async (copies) => {
       const { a, b, c } = copies
       const { process, engine } = copies.node(a)
-      b.disk.syncMsMax = 1_000
+      b.disk.syncMsMin = 500
       await copies.pass(1)
       copies.runAt(process, () => engine.execute({ ...READ, sql: 'rows 1' }))
       await copies.pass(100)
       expect(await copies.read(c)).toBe(0)
-      b.disk.syncMsMax = 1
+      b.disk.syncMsMin = 0
       await copies.pass(3_000)
       expect(await copies.read(c)).toBe(1)
     }),

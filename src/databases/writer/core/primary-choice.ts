@@ -178,6 +178,11 @@ export class PrimaryChoice {
     return server.timeline === inUse.timeline ? 'twin' : 'stranger'
   }
 
+  /** Whether a DuckDB file is a copy of the primary in use, and was served beside that primary. */
+  isClone(peerId: string): boolean {
+    return this.#clones.has(peerId) && this.refusalOf(peerId) === 'twin'
+  }
+
   takesWrites(peerId: string): boolean {
     const copy = this.#copies.get(peerId)
     return copy?.isUp === true && isPrimary(copy) && this.refusalOf(peerId) === null

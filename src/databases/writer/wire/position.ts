@@ -47,6 +47,8 @@ export const NEXT_TRANSACTION = 'next-transaction'
 export const FATE = 'fate:'
 export const STALENESS = 'staleness:'
 export const STANDBYS = 'standbys'
+/** Asks a DuckDB primary to open its file. The answer is this word, or `NO_POSITION`. */
+export const OPEN = 'open'
 export const NO_POSITION = '-'
 export const OVERDUE = 'overdue'
 export const UNSENT = 'unsent'
@@ -66,7 +68,7 @@ export function decodePositionRequest(bytes: Uint8Array): PositionRequest | null
   const [database = '', about = null, ...rest] = Buffer.from(bytes).toString('latin1').split(' ')
   const isKnown =
     about === null ||
-    [COMMITTED, SHOWN, NEXT_TRANSACTION, STANDBYS, DEFAULTS].includes(about) ||
+    [COMMITTED, SHOWN, NEXT_TRANSACTION, STANDBYS, DEFAULTS, OPEN].includes(about) ||
     /^defaults-stamp:\d{0,20}$/.test(about) ||
     readPosition(about.startsWith(FATE) ? about.slice(FATE.length) : about) !== null ||
     /^staleness:\d{1,15}$/.test(about) ||

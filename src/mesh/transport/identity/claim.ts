@@ -5,7 +5,6 @@
  * proves to that process that its twin is running now, and no peer can forge or replay a claim.
  */
 import type { PrivateKey } from '@libp2p/interface'
-import * as z from 'zod'
 
 export const CLAIM_PROTOCOL = '/reedbase/identity/1.0'
 export const CLAIM_BYTES_MAX = 1_024
@@ -16,18 +15,16 @@ const SIGNATURE_BYTES = 64
 const LABEL = Buffer.from('reedbase-identity-claim-v1')
 const RUN_FORM = /^[0-9a-f]{32}$/
 
-const claimSchema = z.object({
+export interface Claim {
   /** The run of the process that makes the claim. */
-  run: z.string(),
+  readonly run: string
   /** The run of the second process. */
-  against: z.string(),
-  /** How long the claiming process has been connected to the mesh; null if it is alone. */
-  connectedMs: z.number().nullable(),
+  readonly against: string
+  /** How long the claiming process has been part of the mesh; null if it is cut off. */
+  readonly connectedMs: number | null
   /** Where the claiming process listens. */
-  address: z.string(),
-})
-
-export type Claim = z.infer<typeof claimSchema>
+  readonly address: string
+}
 
 /** Names one start of a process. The name of a later start sorts after that of an earlier start. */
 export function runOf(epoch: number, tenRandomBytes: Buffer): string {
@@ -53,7 +50,8 @@ export async function readClaim(key: PrivateKey, bytes: Uint8Array): Promise<Cla
   if (bytes.length <= SIGNATURE_BYTES) return null
   const [signature, json] = [bytes.subarray(0, SIGNATURE_BYTES), bytes.subarray(SIGNATURE_BYTES)]
   if (!(await key.publicKey.verify(Buffer.concat([LABEL, json]), signature))) return null
-  return claimSchema.safeParse(JSON.parse(Buffer.from(json).toString())).data ?? null
+  // Only a process with this node's own key can have written these bytes.
+  return JSON.parse(Buffer.from(json).toString()) as Claim
 }
 
 /** Two processes whose connections differ by less than this in age count as equally old. */

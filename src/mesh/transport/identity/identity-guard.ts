@@ -66,6 +66,8 @@ export class IdentityGuard {
   /** The connections that both sides have accepted. */
   readonly #accepted = new Set<Arrival>()
   #connectedSinceMs = 0
+  /** Whether this node is a mesh by itself, and has not lost any peers. */
+  #isFounder = false
   readonly #warnedRuns = new RecentMap<string, true>(WARNED_RUNS_MAX)
 
   constructor(deps: IdentityGuardDeps) {
@@ -77,7 +79,17 @@ export class IdentityGuard {
   }
 
   get #connectedMs(): number | null {
-    return this.#accepted.size === 0 ? null : this.#deps.clock.nowMs() - this.#connectedSinceMs
+    return this.#isInMesh ? this.#deps.clock.nowMs() - this.#connectedSinceMs : null
+  }
+
+  get #isInMesh(): boolean {
+    return this.#isFounder || this.#accepted.size > 0
+  }
+
+  /** This node knows of no other node, so it counts as part of its mesh from now on. */
+  handleFounded(): void {
+    if (!this.#isInMesh) this.#connectedSinceMs = this.#deps.clock.nowMs()
+    this.#isFounder = this.#accepted.size === 0
   }
 
   /** Returns null to accept the connection, or else the claim of the process with that identity. */
@@ -118,7 +130,8 @@ export class IdentityGuard {
 
   /** Both sides have accepted the connection. */
   handleAccepted(arrival: Arrival): void {
-    if (this.#accepted.size === 0) this.#connectedSinceMs = this.#deps.clock.nowMs()
+    if (!this.#isInMesh) this.#connectedSinceMs = this.#deps.clock.nowMs()
+    this.#isFounder = false
     this.#accepted.add(arrival)
   }
 

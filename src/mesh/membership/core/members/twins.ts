@@ -1,7 +1,7 @@
 /**
  * Notices several processes with one identity that identity-guard.ts cannot keep apart, because
- * they run a release before 0.9. Each process outranks the records of the others in turn, so earlier
- * runs of the member keep coming back. After a restart, the earlier run never comes back.
+ * they run a release before 0.9. Each process outranks the records of the others in turn, so
+ * earlier runs of the member keep coming back. After a restart, the earlier run never comes back.
  */
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import type { MemberRecord } from '../types.ts'
