@@ -61,7 +61,7 @@ describe('Alerts', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('report two DuckDB primaries at once, until one is gone', async () => {
+  it('report two DuckDB primaries of which neither steps back, until one is gone', async () => {
     const { inspection, figures, listeners, clock } = inspected()
     const alerts = new Alerts({ inspection, ...plain })
     const publish = (type: 'member-joined' | 'member-failed'): void => {
@@ -79,6 +79,9 @@ describe('Alerts', () => {
     expect(alerts.list()).toEqual([])
     figures.peers = [primary('w2'), primary('w1')]
     publish('member-joined')
+    expect(alerts.list()).toMatchObject([{ state: 'pending' }])
+    clock.advance(7_000)
+    publish('member-updated')
     expect(alerts.list()).toMatchObject([
       {
         rule: 'primaries',
