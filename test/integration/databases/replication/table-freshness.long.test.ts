@@ -163,10 +163,13 @@ describe('a follower that is behind', () => {
   })
 
   it('remembers which tables the state changes that it fetches', async () => {
-    await untilRouted(ANSWERED, 'FROM flights')
     const asked = vi.spyOn(ChangedTables.prototype, 'since')
-    await untilRouted(ANSWERED, 'FROM flights')
-    expect(asked).not.toHaveBeenCalled()
+    // An answer is remembered only once the follower has heard of the state that it covers.
+    await vi.waitFor(async () => {
+      asked.mockClear()
+      expect(await routeOf('FROM flights')).toMatch(ANSWERED)
+      expect(asked).not.toHaveBeenCalled()
+    }, 30_000)
     // The other tests also lack commits of which no state is taken yet.
     await pay()
     await pay()
