@@ -66,7 +66,7 @@ export function readOnlyError({
 
 /** The mesh's choice of the primary, for the engine of a server that fails over by itself. */
 export interface PrimaryState {
-  /** True for a DuckDB file that was served as a primary beside the file that it was copied from. */
+  /** True for a cloned DuckDB file that was served as a primary beside its original. */
   readonly isClone?: boolean
   /** Present if several servers take the writes of the database. */
   readonly hasEquals?: true
