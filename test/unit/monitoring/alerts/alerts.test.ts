@@ -81,7 +81,7 @@ describe('Alerts', () => {
     publish('member-joined')
     expect(alerts.list()).toMatchObject([{ state: 'pending' }])
     clock.advance(7_000)
-    publish('member-updated')
+    publish('member-joined')
     expect(alerts.list()).toMatchObject([
       {
         rule: 'primaries',
