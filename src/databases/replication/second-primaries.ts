@@ -30,7 +30,7 @@ interface SecondPrimariesDeps {
 
 export class SecondPrimaries {
   readonly #deps: SecondPrimariesDeps
-  /** The primaries that have served without a rival, each with the time at which one appeared. */
+  /** The copies that have served without a rival, each with the time at which a rival appeared. */
   readonly #established = new WeakMap<Replica, number | null>()
   readonly #confirming = new WeakSet<Replica>()
   #timer: Timer | null = null

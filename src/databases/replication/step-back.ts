@@ -90,7 +90,7 @@ export class StepBack {
     } catch (error) {
       log.warn(
         { database, err: error },
-        `after a restart, this node may take writes of ${database}: ${errorMessage(error)}`,
+        `could not save that ${keeper} is the primary of ${database}, so this node may take writes after a restart: ${errorMessage(error)}`,
       )
     }
   }

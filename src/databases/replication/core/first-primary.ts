@@ -1,9 +1,9 @@
 /**
- * Decides whether a plain DuckDB primary must step back, because a different node is the primary of
- * a database with that name. A plain primary has no follower, so it has no history to compare.
+ * Decides which of two DuckDB primaries of one database keeps the writes, if at least one of them
+ * has never had a follower. Such a primary has no history to compare with the other's.
  */
 
-/** Time for the later of two primaries to step back by itself. */
+/** An established primary waits this long for a newly joined primary to give up its writes. */
 export const RIVALRY_MS = 3_000
 
 export interface Claimant {
@@ -25,13 +25,15 @@ export function keeperAmong<Rival extends Claimant>(
   rivals: readonly Rival[],
   { isNew, rivalryMs }: { readonly isNew: boolean; readonly rivalryMs: number },
 ): Rival | null {
-  const [first] = rivals.toSorted((one, other) => +other.isSource - +one.isSource || by(one, other))
+  const [first] = rivals.toSorted(
+    (one, other) => +other.isSource - +one.isSource || byStart(one, other),
+  )
   if (first === undefined) return null
   if (isNew) return first
   // Two primaries that have both taken writes meet, as after a partition.
-  return rivalryMs >= RIVALRY_MS && (first.isSource || by(first, own) < 0) ? first : null
+  return rivalryMs >= RIVALRY_MS && (first.isSource || byStart(first, own) < 0) ? first : null
 }
 
-function by(one: Omit<Claimant, 'isSource'>, other: Omit<Claimant, 'isSource'>): number {
+function byStart(one: Omit<Claimant, 'isSource'>, other: Omit<Claimant, 'isSource'>): number {
   return one.startedMs - other.startedMs || (one.peerId < other.peerId ? -1 : 1)
 }

@@ -67,7 +67,10 @@ export const Effect = {
   writes: 1 << 20,
 } as const
 
-/** What code asks about. These bits spread like effects, but only `subjectsOf` returns them. */
+/**
+ * Bits for the subjects that stored code asks about. A caller inherits these bits from the code
+ * that it calls, like effects, but only `subjectsOf` returns them.
+ */
 const SUBJECTS: Readonly<Record<Subject, number>> = {
   recovery: 1 << 21,
   state: 1 << 22,

@@ -22,7 +22,7 @@ export interface Claim {
   readonly against: string
   /** How long the claiming process has been part of the mesh; null if it is cut off. */
   readonly connectedMs: number | null
-  /** Where the claiming process listens. */
+  /** The `host:port` at which the claiming process listens. */
   readonly address: string
 }
 

@@ -16,10 +16,11 @@ import type { Log } from '../../../base/log.ts'
 import { type Clock, pause } from '../../../base/time/clock.ts'
 import { type Claim, epochOf, isRun, readClaim, signClaim, yieldsTo } from './claim.ts'
 
-/** Time for the earlier process to answer. The dial of the new process must outlast this time. */
+/** Time for a peer's known process to defend its identity. It must be below the dial timeout. */
 export const CLAIM_WAIT_MS = 2_000
 /** Interval at which a waiting handshake checks whether the earlier process has gone. */
 const RECHECK_MS = 25
+/** Most processes with one identity that a single handshake asks, one after the other. */
 const RIVALS_MAX = 4
 const WARNED_RUNS_MAX = 256
 
@@ -36,7 +37,7 @@ export interface IdentityGuardDeps {
   readonly log: Log
 }
 
-/** What the member table says about a peer. */
+/** A peer's entry in the member table. `epoch` identifies the start of the peer's process. */
 export interface KnownRun {
   readonly name: string
   readonly epoch: number
@@ -66,7 +67,7 @@ export class IdentityGuard {
   /** The connections that both sides have accepted. */
   readonly #accepted = new Set<Arrival>()
   #connectedSinceMs = 0
-  /** Whether this node is a mesh by itself, and has not lost any peers. */
+  /** True while this node runs without seeds and has never had a peer. */
   #isFounder = false
   readonly #warnedRuns = new RecentMap<string, true>(WARNED_RUNS_MAX)
 
@@ -148,7 +149,7 @@ export class IdentityGuard {
     if (against === run || !isRun(against)) return new Uint8Array(0)
     this.#warn(
       against,
-      'a second process has tried to join with the identity of this node, so its data folder is a copy of this one',
+      "a second process has tried to join with this node's identity, as after this machine was cloned",
     )
     return await signClaim(key, {
       run,

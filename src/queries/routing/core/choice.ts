@@ -43,7 +43,7 @@ export interface Situation {
 export interface Choice {
   /** The peers to try, in failover order. */
   readonly chain: readonly PeerView[]
-  /** What happens if `chain` is empty or no peer answers: the query runs locally, or is refused. */
+  /** The fallback if `chain` is empty or no peer answers: run the query locally, or refuse it. */
   readonly otherwise: 'local' | 'local-overloaded' | RefusalCode
   /** Why the query leaves the local copy; absent if it stays, or leaves only for a price. */
   readonly obstacle?: ObstacleCode

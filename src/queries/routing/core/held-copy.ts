@@ -33,7 +33,7 @@ export interface HeldCopy {
 }
 
 export interface Review {
-  /** What the session does. `refuse` means that no copy may answer, not even the current one. */
+  /** The session's next action. `refuse` means that no copy may answer, even the current one. */
   readonly outcome: 'stay' | 'move' | 'refuse'
   /**
    * True if the session moves because of the current queue lengths, not because of a copy's health.

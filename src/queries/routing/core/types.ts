@@ -140,7 +140,7 @@ export interface PeerView {
   readonly prices?: Prices | undefined
   /** The peer's configured capacity, a positive weight relative to other nodes. */
   readonly capacity: number
-  /** What this node has learned from its queries to the peer; null if it has sent none. */
+  /** Statistics of this node's own queries to the peer; null if this node has sent none. */
   readonly feedback: PeerFeedback | null
   /** The replication lag of the peer's copy behind the primary; null if unknown. */
   readonly lagMs: number | null

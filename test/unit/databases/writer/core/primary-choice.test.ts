@@ -463,7 +463,7 @@ it('a DuckDB clone with the name of the primary does not replace it, also after 
   const restarted = new PrimaryChoice('clone', choice.memory)
   restarted.handleCopy(20, copy('clone', 3))
   restarted.handleJoined(20)
-  expect(restarted.refusalOf('clone')).toBe('twin')
+  expect([restarted.refusalOf('clone'), restarted.isClone('clone')]).toEqual(['twin', true])
   restarted.choose(30, 'clone')
   expect(restarted.takesWrites('clone')).toBe(true)
 })

@@ -38,3 +38,16 @@ it('a peer cannot end a node with a forged claim, or with a claim against anothe
   await guard.handleRefusal(await signClaim(key, claim))
   expect(rivals).toEqual(['there'])
 })
+
+it('a node that has run without peers keeps its identity against a newly connected clone', async () => {
+  const [key, clock] = [await generateKeyPair('Ed25519'), new VirtualClock()]
+  const guard = new IdentityGuard({
+    ...{ key, peerId: 'a', run: earlier, address: () => '', clock },
+    ...{ log: silentLog, isConnected: () => false, ask: async () => new Uint8Array(0) },
+  })
+  guard.onDisplaced = () => expect.unreachable()
+  guard.handleFounded()
+  clock.advance(60_000)
+  const claim = { run: later, against: earlier, connectedMs: 5, address: '' }
+  await expect(guard.handleRefusal(await signClaim(key, claim))).resolves.toBeUndefined()
+})
