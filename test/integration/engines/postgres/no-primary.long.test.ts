@@ -44,9 +44,6 @@ describe.skipIf(postgresBin === null)('PostgreSQL without a primary', () => {
     })
     await node.ready()
     const address = await until('the port', async () => (await node.status()).postgres)
-    const client = new pg.Client(`postgres://ann@${address}/users`)
-    await client.connect()
-    onTestFinished(() => client.end())
     expect((await node.rdbHere(['doctor'])).stdout).not.toContain('serves no database')
     await primary.sql("ALTER ROLE expiring VALID UNTIL '2000-01-01'")
     await primary.sql(
@@ -55,6 +52,10 @@ describe.skipIf(postgresBin === null)('PostgreSQL without a primary', () => {
     await until('bad health', async () =>
       /Health: +bad: \w+ has no primary/.test((await node.rdbHere(['status'])).stdout),
     )
+    // An earlier client could hold one of the terminated connections, and would end with it.
+    const client = new pg.Client(`postgres://ann@${address}/users`)
+    await client.connect()
+    onTestFinished(() => client.end())
     const write = client.query('CREATE TABLE t ()').catch((error: unknown) => error)
     const cancelling = setInterval(() => cancel(client), 500)
     expect(await write.finally(() => clearInterval(cancelling))).toMatchObject({
