@@ -1,4 +1,7 @@
-/** Knows what the reads of a database must see, and how far each copy has got. gate.ts decides. */
+/**
+ * Tracks the log position that each read of a database must see, and how far each copy has
+ * replicated. gate.ts uses both to decide whether a read may run at a copy.
+ */
 import { background } from '../../base/background.ts'
 import type { ReadLevel } from '../../base/core/consistency.ts'
 import { dropOldest, RecentMap } from '../../base/core/recent-map.ts'
@@ -16,18 +19,24 @@ import { SilentReplicas } from './silent-replicas.ts'
 import { SynchronousStandbys } from './synchronous-standbys.ts'
 import { WriteReceipts } from './write-receipts.ts'
 
-/** Reads wait this long for the positions of the replicas. */
+/** While the primary is down, reads wait at most this long for the replicas' log positions. */
 const ANSWER_MS = 1_000
 const USED_MAX = 64
-/** A check has ended long before, because each of its questions has a timeout of its own. */
+/**
+ * Timeout for a shared check that a peer has caught up. It should never be reached, because each
+ * request within the check has its own timeout.
+ */
 const CHECK_MS = 5_000
-/** The lag is measured twice a second, so only a longer one shows that waiting is in vain. */
+/**
+ * Reads do not wait for a replica whose reported lag exceeds this. The lag is measured only twice a
+ * second, so a smaller value does not prove that waiting is futile.
+ */
 const HOPELESS_LAG_MS = 2_000
 
 export interface FreshReadsDeps extends ReadPositionsDeps {
   /** Whether this node has restarted, and has not seen a primary since. */
   readonly hasRestarted?: () => boolean
-  /** The copy that answers as the primary, or else the one that did last. */
+  /** The current primary or, if no primary answers, the last copy that answered as the primary. */
   readonly primaryCopy?: () => Copy | null
   /** Whether this host is short of CPU, and the primary's is not. */
   readonly isStarved?: () => boolean
@@ -54,11 +63,14 @@ export class FreshReads {
   readonly #levelPeers: LevelPeers
   readonly #clients = new WeakMap<object, ClientRecord>()
   readonly #ofReplicas: SharedQuestion<unknown>
-  /** The replicas that `latest` reads have been sent to. */
+  /** The replicas that reads at the consistency level `latest` have been sent to. */
   readonly #used = new Set<string>()
-  /** Those of them that have given no position since the primary went down. */
+  /** Replicas that were used for `latest` reads, but gave no position after the primary failed. */
   readonly #silent = new Set<string>()
-  /** By peer: the check that the reads share which leave the local replica for that peer. */
+  /**
+   * By peer: the check that the peer has caught up with the local replica. Reads that are forwarded
+   * to that peer share the check.
+   */
   readonly #checks = new RecentMap<string, SharedQuestion<string>>(USED_MAX)
   #hasCompared = false
   /** Whether reads leave the local copy because it is slow or sick. Routing sets this. */
@@ -132,13 +144,19 @@ export class FreshReads {
     return primary === null ? '' : `${primary.system}/${primary.timeline}`
   }
 
-  /** See `SynchronousStandbys.lasting`. */
+  /**
+   * Awaits a position of the primary, and converts it to one that survives a failover to a
+   * synchronous standby. See `SynchronousStandbys.lasting`.
+   */
   async lasting(asked: Promise<string | null>): Promise<string | null> {
     const position = await asked
     return position === null ? null : await this.standbys.lasting(position)
   }
 
-  /** Returns the position that a read at a node requires; null if a server must be asked. */
+  /**
+   * Returns the log position that the copy at `peerId` must have for a read, without asking a
+   * server. Empty if the copy may answer as it is; null if a server must be asked.
+   */
   knownRequiredAt(peerId: string, level: ReadLevel): string | null {
     const { copies, isPrimaryUp } = this.#deps
     const copy = copies.copyAt(peerId)
@@ -149,8 +167,8 @@ export class FreshReads {
   }
 
   /**
-   * The position that the copy at a node must have for a read that has arrived by now. Empty if the
-   * copy may answer as it is; null if it may not answer. Never rejects.
+   * Returns the log position that the copy at `peerId` must have for a read that arrived before
+   * this call. Empty if the copy may answer as it is; null if it may not answer. Never rejects.
    */
   async requiredAt(peerId: string, level: ReadLevel): Promise<string | null> {
     const known = this.knownRequiredAt(peerId, level)
@@ -164,8 +182,10 @@ export class FreshReads {
   }
 
   /**
-   * A read must not wait for the sick replica that it leaves. No replica has more than its primary
-   * has written, so the first answer of the two covers what the local one has shown.
+   * Returns the log position that a read requires. If the read is forwarded because the local
+   * replica is sick, it must not depend on that replica to report its position. So the primary is
+   * asked too, and the first answer is used. Either answer covers all that the local replica has
+   * shown, because no replica is ahead of its primary.
    */
   #required(peerId: string, level: ReadLevel): Promise<string | null> {
     const usual = this.positions.required(peerId, level)
@@ -183,19 +203,28 @@ export class FreshReads {
     return this.isLocalInDoubt() || this.silence.isSilent(this.#deps.self.peerId)
   }
 
-  /** The time that a read for a replica waits for its questions while this host is starved. */
+  /**
+   * The recent time to fetch log positions before a read at a peer's replica, while this host is
+   * short of CPU; otherwise 0.
+   */
   get starvedWaitMs(): number {
     const { waitMs } = this.#levelPeers
     return waitMs > 0 && this.#deps.isStarved?.() === true ? waitMs : 0
   }
 
-  /** Whether a read would have to wait for a starved local replica's position. */
+  /**
+   * Whether to ask a nearby primary for the log position of a forwarded read, instead of the local
+   * replica. The local replica answers slowly while this host is short of CPU.
+   */
   #sparesLocal(peerId: string, level: ReadLevel): boolean {
     if (this.#deps.isStarved?.() !== true) return false
     return this.#leavesLocalReplica(peerId, level) && !this.positions.isPrimaryFar
   }
 
-  /** Whether a read must see what the local PostgreSQL replica has shown, whose primary is up. */
+  /**
+   * Whether a read at the level `node` goes from a local PostgreSQL replica to a peer, while the
+   * primary is up. Such a read must see everything that the local replica has shown.
+   */
   #leavesLocalReplica(peerId: string, level: ReadLevel): boolean {
     const { self, local, isPrimaryUp } = this.#deps
     if (level !== 'node' || peerId === self.peerId) return false
@@ -203,7 +232,10 @@ export class FreshReads {
     return copy?.engineKind === 'postgres' && !copy.isSource && isPrimaryUp()
   }
 
-  /** Returns what such a read requires, unless the peer is behind the primary. */
+  /**
+   * Returns the log position for a forwarded read without asking the local replica. Returns null if
+   * the peer has not caught up with the primary, or if a position is unknown.
+   */
   async #ifLevel(peerId: string): Promise<string | null> {
     const [level, written] = await Promise.all([
       this.#levelPeers.positionAt(peerId),
@@ -212,7 +244,10 @@ export class FreshReads {
     return level === null || written === null ? null : laterPosition(written, level)
   }
 
-  /** Whether each read at a copy has to wait for the primary's position. It holds for an epoch. */
+  /**
+   * Whether each read at a copy has to wait for the primary's log position. The result may be
+   * cached until the database's copies or settings change (the next route epoch).
+   */
   asksPrimary(peerId: string, level: ReadLevel): boolean {
     const { copies } = this.#deps
     const copy = copies.isReplicated ? copies.copyAt(peerId) : null
@@ -222,9 +257,9 @@ export class FreshReads {
   }
 
   /**
-   * Calls back later with the position that a read's level requires, if the copy has it or gets it
-   * within a moment. One answer of the primary releases all reads whose copies are known to be
-   * level.
+   * Calls `finish` with the log position that a read requires, if the copy has that position or
+   * reaches it after a short wait; otherwise with null. One response from the primary releases all
+   * waiting reads whose copies are known to have its position.
    */
   whenReached({ peerId, level, asksPrimary }: StandingDemand, finish: Finish<string>): void {
     const waitFor = (required: Promise<string | null>): void =>
@@ -243,8 +278,9 @@ export class FreshReads {
   }
 
   /**
-   * Whether a read may wait for the check under way, and share the next one with other reads. That
-   * saves an overloaded host most of the work, but is too slow with a far or a silent server.
+   * Whether forwarded reads may share one check that the peer has caught up with the local replica.
+   * Sharing saves an overloaded host most of the work. But a read must first wait for the running
+   * check to end, which is too slow if a server is distant or does not respond.
    */
   #sharesCheck(peerId: string, level: ReadLevel): boolean {
     if (!this.#leavesLocalReplica(peerId, level) || this.positions.isPrimaryFar) return false
@@ -265,7 +301,7 @@ export class FreshReads {
     return check
   }
 
-  /** Returns the required position if the copy has it, or gets it within a moment. */
+  /** Returns the required position if the copy has it or reaches it shortly; otherwise null. */
   async #ifReached(peerId: string, required: Promise<string | null>): Promise<string | null> {
     const position = await required
     if (position === null || this.progress.hasReached(peerId, position)) return position
@@ -274,8 +310,9 @@ export class FreshReads {
   }
 
   /**
-   * While a PostgreSQL primary is down, a `latest` read must still see all that it has reported,
-   * and all that any replica could have shown. So this also notes the replica of each such read.
+   * Whether the primary is down, so that a read at the level `latest` needs a "floor": a position
+   * that covers the primary's last reported position and all that any replica may have shown. Also
+   * records `peerId` as used, so that its position is included in later floors.
    */
   #needsFloor(peerId: string): boolean {
     dropOldest(this.#used.add(peerId), USED_MAX)
@@ -297,14 +334,17 @@ export class FreshReads {
     const copy = this.#deps.copies.copyAt(peerId)
     const replayed = (copy?.ready === true ? await copy.shown() : null) ?? ''
     if (replayed !== '') this.#silent.delete(peerId)
-    // It is not asked again, because it would hold up every read.
+    // Stop asking a replica that gave no position, because waiting for it would delay every read.
     else if (this.#used.delete(peerId)) dropOldest(this.#silent.add(peerId), USED_MAX)
     const floor = positions.lastOfPrimary
     if (floor === '' ? !positions.isSuperseded(replayed) : isSameTimeline(floor, replayed))
       positions.lastOfPrimary = laterPosition(floor, replayed)
   }
 
-  /** The primary may have crashed or moved, and then writes the unsent end of its log anew. */
+  /**
+   * Invalidates cached log positions when the database's copies or settings change. The primary may
+   * have crashed or been replaced, and may then reuse the unsent positions at the end of its log.
+   */
   handleEpoch(): void {
     this.positions.handleEpoch()
     this.progress.handleEpoch()
@@ -314,13 +354,17 @@ export class FreshReads {
     this.receipts.handleEpoch()
   }
 
-  /** Call it when a server may have restarted, since it then replays a part of its log again. */
+  /**
+   * Forgets how far a copy has replicated. Call it when the copy's server may have restarted,
+   * because the server then replays its log from an earlier position.
+   */
   forget(peerId: string): void {
     this.progress.forget(peerId)
     this.#seen.forget(peerId)
     this.#lagWaits.forget(peerId)
     if (!this.#used.has(peerId) || !this.#deps.isPrimaryUp()) return
-    // The primary's next answer covers what the replica has shown.
+    // Stop tracking the replica, and ask the primary: its position covers all the replica has
+    // shown.
     this.#used.delete(peerId)
     this.positions.handleSeen()
   }
@@ -332,42 +376,57 @@ export class FreshReads {
     this.receipts.stop()
   }
 
-  /** Whether the primary is down, and nobody can say what reads at other copies have seen. */
+  /**
+   * Whether the primary is down and this node cannot tell which commits earlier reads have seen at
+   * other copies. A read at `peerId` may then return older data than they did.
+   */
   hasLostSightAt(peerId: string): boolean {
     const isOtherSilent = this.#silent.size > Number(this.#silent.has(peerId))
     const isUnknown = this.positions.hasUncovered || isOtherSilent || this.#ofReplicas.isOverdue
     return (isUnknown || this.#deps.hasRestarted?.() === true) && !this.#deps.isPrimaryUp()
   }
 
-  /** Returns the record of a connection. All queries without one share a record. */
+  /**
+   * Returns the record of what a client connection has written and read. All queries without a
+   * connection share one record.
+   */
   recordOf(connection: object = this): ClientRecord {
     let record = this.#clients.get(connection)
     if (record === undefined) this.#clients.set(connection, (record = new ClientRecord()))
     return record
   }
 
-  /** Call it once after a restart of this node, when a primary at another place answers. */
+  /**
+   * Call it once after this node restarts, when a remote primary first answers. The primary's
+   * position then stands in for whatever clients read before the restart.
+   */
   handleRestart(): void {
     this.#seen.handleRestart()
     if (this.#deps.local() === null) this.positions.handleSeen()
   }
 
-  /** Adds what a client may have read before this node restarted to its record. */
+  /** Notes in a client's record that the client may have read data before this node restarted. */
   inherit(client: ClientRecord): void {
     this.#seen.inherit(client)
   }
 
-  /** Call it when a copy has answered a read of a client, before the client hears of it. */
+  /**
+   * Records that a copy has answered a client's read. Call it before the client gets the result.
+   */
   handleRead(client: ClientRecord, peerId: string): void {
     const { self, copies, local } = this.#deps
-    // At a node without a copy, only reads whose hints rule the primary out are compared.
+    // Fetch the peers' positions in advance only if `lacksSeen` will need them. At a node without a
+    // copy, it needs them only for reads whose hints rule out the primary.
     this.#seen.asksAhead = this.#hasCompared || local() !== null
-    // A read that leaves this node must have the local copy's state in any case.
+    // Reads at the local copy need no record: a forwarded read must see that copy's state anyway.
     if (peerId !== self.peerId && copies.copyAt(peerId)?.hasPositions === true)
       this.#seen.handleRead(client, peerId)
   }
 
-  /** Whether a copy may lack what a client has read at others. Null if it surely does not. */
+  /**
+   * Whether a copy may lack commits that the client has already seen at other copies. Returns null
+   * instead of a promise if the copy is known to lack none.
+   */
   lacksSeen(client: ClientRecord, peerId: string, level: ReadLevel): Promise<boolean> | null {
     if (this.#deps.copies.copyAt(peerId)?.isPrimary === true) return this.primaryLacksSeen(client)
     if (level === 'strong' || (level === 'latest' && this.#deps.isPrimaryUp())) return null
@@ -376,7 +435,10 @@ export class FreshReads {
     return this.#seen.isMissingAt(client, peerId)
   }
 
-  /** The same for the primary, which shows a commit only once its standbys have confirmed it. */
+  /**
+   * Whether the primary may still hide commits that the client has seen at a replica; null if it
+   * surely does not. The primary shows a commit only after its synchronous standbys confirm it.
+   */
   primaryLacksSeen(client: ClientRecord): Promise<boolean> | null {
     if (!client.hasReadAtReplica) return null
     client.hasReadAtReplica = false
@@ -390,21 +452,23 @@ export class FreshReads {
     if (!copies.isReplicated || copy?.isPrimary !== false || isPrimaryUp()) return false
     if (this.hasLostSightAt(peerId)) return true
     if (copy.engineKind === 'postgres') return false
-    // A follower is not held to the floor, because it gets nothing more from a source that is down.
+    // Reads at a follower (a copy that the mesh itself replicates) do not wait for the last known
+    // position, because a follower cannot catch up while its source is down. So check it here.
     const floor = this.positions.lastOfPrimary
     if (this.progress.hasReached(peerId, floor)) return false
     return this.progress.isLagging(peerId) || !(await this.reaches(peerId, floor))
   }
 
-  /** Whether the copy at a node has a position, or gets it within a moment. */
+  /** Whether the copy at `peerId` has replicated up to `position`, or does after a short wait. */
   async reaches(peerId: string, position: string): Promise<boolean> {
     if (position === '' || this.#deps.copies.copyAt(peerId)?.isPrimary === true) return true
     return await this.progress.reaches(peerId, position)
   }
 
   /**
-   * Whether a read should go elsewhere at once, instead of waiting for a replica to reach its
-   * position. A follower is never ruled out, since a read there waits only for its own tables.
+   * Whether a read should go elsewhere at once, instead of waiting for a PostgreSQL replica to
+   * reach `position`. Always false for a follower (a copy that the mesh itself replicates), since a
+   * read there waits only for changes to the tables that it uses.
    */
   async isTooFarBehind(peerId: string, position: string): Promise<boolean> {
     const { progress } = this
@@ -412,7 +476,10 @@ export class FreshReads {
     return !(await progress.glance(peerId, position))
   }
 
-  /** Whether a replica is known to be silent or too far behind for a read, without a question. */
+  /**
+   * Whether a replica is already known to be unresponsive or too far behind for a read. Does not
+   * wait for any server, but may probe a lagging replica in the background.
+   */
   isRuledOut(peerId: string, level: ReadLevel): boolean {
     if (this.silence.isSilent(peerId)) return true
     if (!this.isLagging(peerId)) return false
@@ -423,15 +490,17 @@ export class FreshReads {
   }
 
   /**
-   * Returns how long a read can expect to wait for commits at a PostgreSQL replica. A read at a
-   * follower waits only for its own tables, which shows in the time of that statement.
+   * Returns how long a read can expect to wait for a PostgreSQL replica to catch up. Returns 0 for
+   * a follower (a copy that the mesh itself replicates): a read there waits only for the tables
+   * that it uses, and that wait is part of the statement's measured time.
    */
   lagWaitMs(peerId: string, level: ReadLevel): number {
     const copy = this.#deps.copies.copyAt(peerId)
     const isReplica = copy?.engineKind === 'postgres' && !copy.isPrimary && copy.hasPositions
     if (level === 'eventual' || !isReplica || !this.#deps.isPrimaryUp()) return 0
-    // At the level `node`, a read that turns to the primary raises what all later reads must see.
-    // They would then stay there, and fail with it.
+    // At the level `node`, do not let lag send reads to a remote primary. A read there raises the
+    // position that all later reads must see. They would then have to use the primary too, and
+    // would fail if it fails.
     if (level === 'node' && this.#deps.local()?.isSource !== true) return 0
     return this.#lagWaits.waitMsAt(peerId)
   }

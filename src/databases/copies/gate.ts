@@ -1,7 +1,7 @@
 /**
- * The gate in front of all copies of a database. A statement is sent only with a permit, which
- * this file gives after a check, and exemptions.ts without one. Routes choose a copy, so a route
- * that is out of date costs a read some time, but never its answer.
+ * Checks that a copy is fresh enough for a read. A statement is sent to a copy only with a permit.
+ * This file issues permits after the check; exemptions.ts issues them where no check is needed.
+ * Routing only chooses the copy, so an outdated route can delay a read but never change its result.
  */
 import { background } from '../../base/background.ts'
 import { assert } from '../../base/core/assert.ts'
@@ -23,7 +23,10 @@ export type { Demand, Permit }
 const CATCH_UP_MS = 10_000
 const CATCH_UP_POLL_MS = 50
 
-/** A demand of a session, with what holds for it until the database's next epoch. */
+/**
+ * What a session's reads must see at a copy, plus a flag that may be cached until the database's
+ * copies or settings change (the next route epoch).
+ */
 export interface StandingDemand extends Demand {
   /** Whether each read has to wait for the primary's position. */
   readonly asksPrimary: boolean
@@ -70,7 +73,10 @@ export class Gate {
     this.#ages = new CopyAges({ ...deps, silence: deps.reads.silence })
   }
 
-  /** A copy may have restarted, and then replays a part of its log again. */
+  /**
+   * Invalidates the results of earlier checks. Call it when a copy may have restarted, because the
+   * copy then replays its log from an earlier position.
+   */
   handleEpoch(): void {
     this.#epoch++
     this.#ages.forget()
@@ -80,7 +86,10 @@ export class Gate {
     return { ...demand, asksPrimary: this.#reads.asksPrimary(demand.peerId, demand.level) }
   }
 
-  /** Returns a permit if that needs no question. `last` is the session's previous one. */
+  /**
+   * Returns a permit if the copy is already known to be fresh enough, without asking any server;
+   * otherwise null. `last` is the session's previous permit.
+   */
   atOnce(demand: Demand & Partial<StandingDemand>, last: Permit | null = null): Permit | null {
     const { peerId, level, asksPrimary } = demand
     const required = asksPrimary === true ? null : this.#reads.knownRequiredAt(peerId, level)
@@ -88,7 +97,10 @@ export class Gate {
     return this.#ifRestIsKnown(demand, required, last)
   }
 
-  /** Calls back later, with a permit if the copy fits now or within a moment. */
+  /**
+   * Calls `finish` with a permit if the copy is fresh enough now or after a short wait; otherwise
+   * with null.
+   */
   soon(demand: StandingDemand, last: Permit | null, finish: (permit: Permit | null) => void): void {
     this.#reads.whenReached(demand, (required) => {
       if (required === null) return finish(null)
@@ -98,7 +110,10 @@ export class Gate {
     })
   }
 
-  /** Waits for a permit, for a read that cannot leave its copy. Null if none comes in time. */
+  /**
+   * Waits until the copy is fresh enough, for a read that cannot move to a different copy. Returns
+   * null after a timeout or an abort.
+   */
   async until(
     demand: Demand,
     { withinMs = CATCH_UP_MS, signal }: Patience,
@@ -125,8 +140,8 @@ export class Gate {
   }
 
   /**
-   * Returns a permit for a request that takes `Permit.position` along, so that the copy itself
-   * waits for it. Null if a server must be asked first, which `toCarry` does.
+   * Like `toCarry`, but synchronous. Returns null unless it is already known that the read's
+   * consistency level requires no position and that the copy meets the staleness limit.
    */
   toCarryAtOnce(demand: Demand): Permit | null {
     if (this.#reads.knownRequiredAt(demand.peerId, demand.level) !== '') return null
@@ -134,7 +149,11 @@ export class Gate {
     return ageMs === undefined ? null : this.#issue(demand, '', ageMs)
   }
 
-  /** `mayLeave`: another copy may answer, so none is waited for that is known to lag. */
+  /**
+   * Returns a permit for a request that carries `Permit.position` to the copy, so that the copy
+   * itself waits for that position. Otherwise returns why the copy may not answer.
+   * @param mayLeave whether a different copy could answer; if so, a lagging copy is refused
+   */
   async toCarry(demand: Demand, mayLeave: boolean): Promise<Permit | 'behind' | 'too-old'> {
     const [{ peerId, level, after }, reads] = [demand, this.#reads]
     const required = await reads.requiredAt(peerId, level)
@@ -173,7 +192,10 @@ export class Gate {
     return this.#reads.progress.hasReached(peerId, after)
   }
 
-  /** Null if the age does not matter; undefined if the copy is not known to be young enough. */
+  /**
+   * Returns a bound on the copy's staleness, without asking a server. Null if the read needs no
+   * such bound; undefined if the copy is not known to be within `maxStalenessMs`.
+   */
   #knownAgeMs({ peerId, level, maxStalenessMs }: Demand): number | null | undefined {
     if (maxStalenessMs === null || level === 'strong') return null
     return this.#ages.knownWithin(peerId, maxStalenessMs)

@@ -1,24 +1,33 @@
 /**
- * A read that leaves a replica's node must see all that the local copy has. On an overloaded host,
- * the local server is the slowest one to ask about that. But no replica has more than its primary
- * has written, so a peer that is level with a near primary needs no such question.
+ * Checks whether a peer's replica has caught up with the primary ("is level").
+ *
+ * A read that a replica's node forwards to a peer must see everything that the local replica has.
+ * Normally the node asks the local server for its WAL position, but that is slow on an overloaded
+ * host. No replica is ahead of its primary. So if the peer has replayed all that a nearby primary
+ * has written, the node need not ask the local server.
  */
 import { RecentMap } from '../../base/core/recent-map.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { SharedQuestion } from '../../base/time/shared-question.ts'
 import { isAtOrBefore, laterPosition } from '../../query-protocol/core/position.ts'
 
-/** After this time, or if the peer lags, the local server is asked as usual. */
+/**
+ * Timeout for the WAL position of the primary or of a peer. After a timeout, the caller falls back
+ * to asking the local server.
+ */
 const ANSWER_MS = 50
 const TRY_AGAIN_MS = 500
-/** The mean wait covers about `reads` reads. It expires, so that replicas are tried again. */
+/**
+ * The mean wait for WAL positions is averaged over about `reads` reads. It expires after `holdsMs`,
+ * so that a long wait in the past does not keep reads away from replicas permanently.
+ */
 const WAIT = { reads: 4, holdsMs: 5_000 } as const
 const PEERS_MAX = 1_024
 
 export interface LevelPeersDeps {
   /** Asks how far the primary has written its log. Never rejects. */
   readonly askWritten: () => Promise<string | null>
-  /** Asks how far a peer's copy has replayed it. Never rejects. */
+  /** Asks how far a peer's copy has replayed the primary's log. Never rejects. */
   readonly askShown: (peerId: string) => Promise<string | null>
   readonly clock: Clock
 }
@@ -40,7 +49,10 @@ export class LevelPeers {
     this.#ofPrimary = this.#shared(deps.askWritten)
   }
 
-  /** The time that reads have lately waited for these questions, mostly for this node's CPU. */
+  /**
+   * The mean time that reads have recently waited for the WAL positions of the primary and a peer.
+   * Most of that time is this node waiting for a CPU.
+   */
   get waitMs(): number {
     return this.#deps.clock.nowMs() < this.#waited.untilMs ? this.#waited.ms : 0
   }
@@ -50,7 +62,10 @@ export class LevelPeers {
     return this.#ofPrimary.ask()
   }
 
-  /** Returns the primary's present position if the peer has it already; otherwise null. */
+  /**
+   * Returns the primary's current WAL position if the peer has replayed it. Returns null if the
+   * peer is behind or a position is unknown, and then skips the check for that peer for 500 ms.
+   */
   async positionAt(peerId: string): Promise<string | null> {
     const [{ clock }, peer] = [this.#deps, this.#of(peerId)]
     const askedMs = clock.nowMs()
@@ -69,8 +84,8 @@ export class LevelPeers {
   }
 
   /**
-   * Call it when a copy may have restarted. Answers that are under way then count for no other
-   * read.
+   * Forgets the peers' WAL positions. Call it when a copy may have restarted. A response that is
+   * still in flight then serves only the reads that already wait for it.
    */
   forget(): void {
     this.#peers.clear()

@@ -1,12 +1,12 @@
 /**
- * Finds the position that a copy must have reached before it may answer a read of this node's
+ * Finds the log position that a copy must have reached before it may answer a read of this node's
  * clients, so that reads never go back in time.
  *
- * A write through this node only counts itself. One question to the primary then yields a position
- * that covers all writes counted before it, and serves every read until the next write. A read that
- * leaves this node must also see what the local copy has at that moment.
+ * A write through this node only increments a counter. One request to the primary then returns a
+ * position that covers all writes counted so far, and every read uses that position until the next
+ * write. A read that is forwarded to a peer must also see all that the local copy has at that time.
  *
- * A write at a far primary may bring its position along, which saves that question.
+ * The response to a write at a distant primary may include its position, which saves that request.
  */
 import { background } from '../../base/background.ts'
 import type { Consistency, ReadLevel } from '../../base/core/consistency.ts'
@@ -19,25 +19,31 @@ import type { LocalCopy } from '../local/local-copy.ts'
 /** After this time, running the read at the primary is faster than waiting for a position. */
 const QUESTION_TIMEOUT_MS = 1_000
 /**
- * The position of a write is asked for even if no read needs it, so that replicas can go on
- * answering when the primary fails. The first questions of each second follow their write at once,
- * and further ones after `ASK_AFTER_WRITE_MS`, so that a busy primary gets few.
+ * After a write, the node asks the primary for its log position even if no read needs it yet, so
+ * that replicas can keep answering if the primary fails. This many requests a second are sent
+ * almost at once. Further requests wait `ASK_AFTER_WRITE_MS`, to limit the load on a busy primary.
  */
 const PROMPT_QUESTIONS_PER_SECOND = 10
 export const ASK_AFTER_WRITE_MS = 100
-/** One write is reported several times while its answer passes. One question covers them all. */
+/**
+ * The short delay between a write and the request for its log position. One write is reported
+ * several times while its response is relayed, and the delay lets one request cover all reports.
+ */
 const ASK_PROMPTLY_MS = 2
 
-/** The position of a write follows its answer within this time, or the primary is asked. */
+/**
+ * How long to wait for a log position that is due to follow the response to a write. After this
+ * time, the node asks the primary for the position instead.
+ */
 const BROUGHT_WITHIN_MS = 20
 
 /** A primary that hangs is found to be down within this time. */
 export const SILENT_PRIMARY_MS = 6_000
 const ASK_AGAIN_MS = 50
-/** Weight of the latest question in the mean number of reads that share one. */
+/** Weight of the newest sample in the mean number of reads waiting for the primary's position. */
 const LATEST_WEIGHT = 1 / 16
 
-/** Returns the name that users know a level by. */
+/** Returns the user-facing name of a consistency level: the internal `latest` shows as `strong`. */
 export function shownLevel(level: ReadLevel): Consistency {
   return level === 'latest' ? 'strong' : level
 }
@@ -62,32 +68,44 @@ export class ReadPositions {
   readonly #deps: ReadPositionsDeps
   readonly #ofLocal: SharedQuestion<string>
   readonly #ofPrimary: SharedQuestion<string>
-  /** The primary's latest answer; empty before the first. */
+  /**
+   * The latest known log position of the primary; empty at first. While the primary is down,
+   * fresh-reads.ts raises it to the replicas' positions.
+   */
   lastOfPrimary = ''
-  /** The reads that wait for the primary's position now, and for a recent question on average. */
+  /** The number of reads that wait for the primary's position: now, and the mean per request. */
   readonly waiting = { now: 0, mean: 0 }
-  /** Counts the reads at the primary, and those that `lastOfPrimary` covers. */
+  /**
+   * `seen` counts the reads that the primary has answered. `covered` counts those whose data is
+   * known to be at or before the position `lastOfPrimary`.
+   */
   readonly #reads = { seen: 0, covered: 0 }
-  /** The last of them that may have written through a function, and a position after it. */
+  /**
+   * The number of the last read at the primary that may have written by calling a function, and a
+   * log position that covers that read once the primary has been asked.
+   */
   readonly #hidden = { read: 0, position: '' }
   #writes = 0
   /** The position that covers the first `writes` writes; empty before the first one. */
   #covered = { writes: 0, position: '' }
-  /** The positions that are about to follow their writes, and the end of the wait for each. */
+  /** Writes whose log positions are still to arrive. Each value resolves when the wait ends. */
   readonly #coming = new Map<object, Promise<void>>()
-  /** Counts the positions that writes have brought. */
+  /** Counts the log positions that have arrived with the responses to writes. */
   #brought = 0
   #hasNodeReads = false
-  /** Counts the questions to the primary. Those up to `earlier` were asked in another epoch. */
+  /**
+   * Sequence numbers of the requests for the primary's position: the last sent and the last
+   * answered. Requests up to `earlier` were sent before the primary may have restarted or changed.
+   */
   readonly #questions = { asked: 0, answered: 0, earlier: 0 }
-  /** When a read last waited for the primary, to see every commit. */
+  /** When a read last depended on the primary: it waited for its log position, or ran there. */
   #waitedAtMs = -Infinity
-  /** The timeline of the last handover, and the end of the wait for its successor. */
+  /** The timeline of the last primary that stepped down, and until when reads await a successor. */
   #handover = { timeline: 0, untilMs: -Infinity }
   #timer: Timer | null = null
-  /** The position that was last compared with the primary, as it is after each question. */
+  /** Caches the last position that `isSuperseded` parsed, since the same one is checked often. */
   #parsed = { text: '', position: readPosition('') }
-  /** The current second, and the questions that writes have scheduled in it. */
+  /** The end of the current second, and the number of position requests scheduled in it. */
   #second = { untilMs: -Infinity, questions: 0 }
 
   constructor(deps: ReadPositionsDeps) {
@@ -109,13 +127,13 @@ export class ReadPositions {
     })
   }
 
-  /** Call it when a write may have been committed, before its client hears of it. */
+  /** Call it when a write may have been committed, before the client gets the response. */
   handleWritten(): void {
     this.#writes++
     this.#askSoon()
   }
 
-  /** Call it when the primary has answered a read, before its client hears of it. */
+  /** Call it when the primary has answered a read, before the client gets the result. */
   handleSeen(mayHaveWritten = false): void {
     this.#reads.seen++
     if (mayHaveWritten) this.#hidden.read = this.#reads.seen
@@ -123,13 +141,16 @@ export class ReadPositions {
     this.#askSoon()
   }
 
-  /** A primary that has crashed may be at an earlier position, which no replica gets beyond. */
+  /**
+   * Call it when the primary may have restarted or changed. Asks for its position again: after a
+   * crash its log may end earlier, and no replica could then reach the position cached here.
+   */
   handleEpoch(): void {
     this.#questions.earlier = this.#questions.asked
     if (this.#covered.position !== '') this.#askSoon()
   }
 
-  /** The primary's latest answer if it cannot have restarted since; otherwise empty. */
+  /** The primary's last reported position; empty if the primary may have restarted since. */
   get currentOfPrimary(): string {
     return this.#questions.answered > this.#questions.earlier ? this.lastOfPrimary : ''
   }
@@ -147,7 +168,10 @@ export class ReadPositions {
     })
   }
 
-  /** Whether writes should bring positions, because reads would ask a far primary for them. */
+  /**
+   * Whether the response to a write should include its log position. That saves later reads a round
+   * trip to a distant primary.
+   */
   get wantsPositions(): boolean {
     return this.#hasNodeReads && this.isPrimaryFar
   }
@@ -156,13 +180,18 @@ export class ReadPositions {
     return this.#roundTripMs >= FAR_MS
   }
 
-  /** Like `handleWritten`, for a write whose answer has its position. */
+  /**
+   * Records a write whose response included its log position. Call it instead of `handleWritten`.
+   */
   handlePosition(position: string): void {
     this.#brought++
     this.#covered.position = laterPosition(this.#covered.position, position)
   }
 
-  /** Like `handleWritten`, for a write whose position follows its answer. */
+  /**
+   * Records a write whose log position arrives shortly after its response. Call it instead of
+   * `handleWritten`.
+   */
   handleWrittenAt(position: Promise<string | null>): void {
     if (!this.#coming.has(position)) this.#coming.set(position, this.#receive(position))
   }
@@ -176,7 +205,10 @@ export class ReadPositions {
     else this.handlePosition(write.position)
   }
 
-  /** The round trip for which reads have waited within this time; null if none, or a short one. */
+  /**
+   * Returns the round trip to the primary, if the primary is distant and a read has depended on it
+   * in the last `withinMs`; otherwise null.
+   */
   questionMs(withinMs: number): number | null {
     const hasWaited = this.#deps.clock.nowMs() - this.#waitedAtMs < withinMs
     return hasWaited && this.isPrimaryFar ? this.#roundTripMs : null
@@ -194,13 +226,16 @@ export class ReadPositions {
     return mustAsk || this.#coming.size > 0 ? null : this.#ofWrites()
   }
 
-  /** Whether a read at a node must see all that the primary has committed by now. */
+  /** Whether a read at the copy of `peerId` must see all that the primary has committed by now. */
   needsPrimary(peerId: string, level: ReadLevel): boolean {
     if (level !== 'node') return level !== 'eventual'
     return this.#leavesLocal(peerId) && this.#deps.local()?.isSource === true
   }
 
-  /** Lets such a read wait for the primary's position. It may call back at once, with null. */
+  /**
+   * Calls `finish` with the position of the primary's last commit, or with null if that is unknown.
+   * Counts the caller as a waiting read. It may call back synchronously, with null.
+   */
   whenCommitted(finish: Finish<string>): void {
     this.#waitedAtMs = this.#deps.clock.nowMs()
     this.waiting.now++
@@ -211,8 +246,9 @@ export class ReadPositions {
   }
 
   /**
-   * The position that the replica at a node must have for a read that has arrived by now. Empty if
-   * any will do; null if it is unknown, so that only the primary may answer. Never rejects.
+   * Returns the log position that the replica at `peerId` must have for a read that arrived before
+   * this call. Empty if any position will do; null if the position is unknown, so that only the
+   * primary may answer. Never rejects.
    */
   async required(peerId: string, consistency: ReadLevel): Promise<string | null> {
     if (consistency === 'eventual') return ''
@@ -231,8 +267,9 @@ export class ReadPositions {
   }
 
   /**
-   * The position that covers all writes through this node so far; null if it is unknown. `earlier`,
-   * a former answer, is returned again unless there has been a failover since.
+   * Returns a log position that covers all writes through this node so far; null if it is unknown.
+   * If the caller passes an `earlier` result, that is returned unless there has been a failover
+   * since.
    */
   async written(earlier: string | null = null): Promise<string | null> {
     if (earlier !== null && !this.isSuperseded(earlier)) return earlier
@@ -260,7 +297,10 @@ export class ReadPositions {
     return this.#deps.local()?.isSource === true ? await this.#ofLocal.ask() : null
   }
 
-  /** After a failover the new primary defines what exists: no copy may ever reach this position. */
+  /**
+   * Whether a log position is from an older timeline than the current primary's, or from a
+   * different database system. Reads must not wait for such a position: no copy may ever reach it.
+   */
   isSuperseded(text: string): boolean {
     if (text === '') return false
     if (text !== this.#parsed.text) this.#parsed = { text, position: readPosition(text) }
@@ -274,7 +314,12 @@ export class ReadPositions {
     this.#timer?.cancel()
   }
 
-  /** A primary that is silent may be busy or gone. The read waits to see which. */
+  /**
+   * Returns the position for a read at the level `latest`, which is that of the primary. If the
+   * primary does not respond, it may be busy or down, so this retries for up to 6 s. Once the
+   * primary is known to be down, the level `node` applies. Returns null if the position stays
+   * unknown.
+   */
   async #latest(peerId: string): Promise<string | null> {
     const { clock, isPrimaryUp } = this.#deps
     const untilMs = clock.nowMs() + SILENT_PRIMARY_MS
@@ -290,7 +335,11 @@ export class ReadPositions {
     }
   }
 
-  /** A successor takes writes before this node hears of it. If none comes, the primary is down. */
+  /**
+   * Whether reads should still wait for a new primary after the old one has stepped down. The new
+   * primary may accept writes before this node learns of it. If none appears within 6 s, the
+   * primary counts as down.
+   */
   #awaitsSuccessor(): boolean {
     const { isHandingOver, primary, clock } = this.#deps
     if (isHandingOver?.() !== true) return false
@@ -315,7 +364,11 @@ export class ReadPositions {
     return peerId !== this.#deps.self.peerId && this.#deps.local()?.ready === true
   }
 
-  /** Null if the primary must be asked. While it is down, its reads do not count as writes. */
+  /**
+   * Returns the cached position that covers all writes through this node; null if the primary must
+   * be asked. Reads that may have written through a function count as writes, but only while the
+   * primary is up.
+   */
   #ofWrites(): string | null {
     if (this.#isOutdated()) return null
     const { read, position } = this.#hidden
@@ -335,7 +388,7 @@ export class ReadPositions {
     const { seen } = this.#reads
     this.waiting.mean += (this.waiting.now - this.waiting.mean) * LATEST_WEIGHT
     const take: Finish<string> = (position) => {
-      // The answer to a later question may have come first.
+      // Do not store this position if the response to a later request has already arrived.
       if (position === null || number < this.#questions.answered) return finish(position)
       this.#questions.answered = number
       this.lastOfPrimary = position
@@ -344,7 +397,8 @@ export class ReadPositions {
       if (this.#reads.covered < this.#hidden.read || isReplaced(this.#hidden.position))
         this.#hidden.position = position
       this.#reads.covered = seen
-      // Only a write that has ended since the question can lie beyond the answer.
+      // Keep the cached position only if a write has delivered a position since this request was
+      // sent. Only such a write can be later than the primary's response.
       const since = brought === this.#brought ? '' : this.#covered.position
       if (this.#covered.writes < this.#writes || isReplaced(this.#covered.position))
         this.#covered = { writes, position: laterPosition(position, since) }

@@ -1,12 +1,12 @@
 /**
- * Estimates when a copy would answer a read:
+ * Estimates how long a copy of the database would take to answer a read:
  *
- *     total = distance + question to the primary + wait for lag + wait for the own CPU
- *           + queue + service
+ *     total = network round trip + asking the primary for its log position + wait for replica lag
+ *           + this node's wait for a CPU + wait in the copy's queue + execution time
  *
- * As in C3 (Suresh et al., NSDI 2015), the queue counts this node's unfinished statements, which
- * it knows at once. As in Prequal (Wydrowski et al., NSDI 2024), a copy is judged by its measured
- * time with that many statements, and not by its CPU.
+ * As in C3 (Suresh et al., NSDI 2015), the queue counts this node's unfinished statements, because
+ * the node knows that number without delay. As in Prequal (Wydrowski et al., NSDI 2024), a copy is
+ * judged by its measured response time with that many statements, and not by its CPU usage.
  */
 import type { Situation } from '../choice.ts'
 import { nearest } from '../strategies/nearest.ts'
@@ -18,27 +18,37 @@ export interface Estimated extends AnswerEstimate {
   readonly copy: CopyView
 }
 
-/** BEGIN and COMMIT travel to the copy too, but ask no question. */
+/**
+ * BEGIN and COMMIT add two round trips to the copy per transaction. Unlike reads, they do not have
+ * to ask the primary for its log position.
+ */
 const TRANSACTION_ENDS = 2
 /**
- * A question waits behind the work at the primary, and so does the read that it would move there.
+ * The work queued at the primary counts twice: it delays a request for the primary's log position,
+ * and it would also delay the read itself if the read went to the primary instead.
  */
 const PRIMARY_WORK_RATIO = 2
 
-/** Returns null for writes, and where a hint leaves no choice. */
+/**
+ * Returns the measurements from which to estimate a read's response time. Returns null if there are
+ * none, for a write, and for a read that a hint binds to one copy.
+ */
 export function measuredOf({ request, measured }: Situation): Measured | null {
   const { localOnly, pinnedTo } = request.hints
   const isFree = request.access === 'read' && !localOnly && pinnedTo === null
   return isFree ? (measured ?? null) : null
 }
 
-/** Whether the estimates alone choose the copy, and not a session or another strategy. */
+/**
+ * Whether the copy for a read is chosen only by estimated response time. False if the read's
+ * session sticks to a copy, or if a different routing strategy is in use.
+ */
 export function choosesByEstimate(situation: Situation): boolean {
   const { request, strategy } = situation
   return strategy === nearest && request.hints.stickTo === null && measuredOf(situation) !== null
 }
 
-/** For a transaction, the terms are those of one of its statements. */
+/** Estimates a read's response time at a copy. For a transaction, the times are per statement. */
 export function estimate(copy: CopyView, situation: Situation, measured: Measured): Estimated {
   const { statements = Infinity } = situation.request
   const waits = copy.role !== 'primary'
@@ -54,9 +64,11 @@ export function estimate(copy: CopyView, situation: Situation, measured: Measure
 }
 
 /**
- * Returns the further time that this node waits for a CPU because of the read. One for a replica
- * wakes it for a question. One that stays takes the CPU from the node, which each read elsewhere
- * needs for its request and its answer.
+ * Returns the extra time that this node's thread would wait for a CPU if the read ran at `copy`.
+ *
+ * - A read at a remote replica wakes the thread to fetch the log position that the read must see.
+ * - A read at the local copy competes with the thread for the CPU. That delays each statement in
+ *   flight at a peer twice: for its request and for its response.
  */
 function cpuWaitMsAt(copy: CopyView, { local, peers }: Situation, measured: Measured): number {
   const { cpuWaitMs: eachMs = 0 } = local
@@ -70,8 +82,9 @@ function cpuWaitMsAt(copy: CopyView, { local, peers }: Situation, measured: Meas
 }
 
 /**
- * Returns the time that a starved node needs for its questions before a read at a replica. While
- * reads queue at the primary, the questions wait there too. That must not send it more reads.
+ * Returns how long a node that is short of CPU takes to fetch log positions before a read at a
+ * replica. The part that the queue at the primary explains is subtracted. Otherwise a busy primary
+ * would make the replicas look slow, and so attract even more reads.
  */
 function ownQuestionMs(peers: readonly PeerView[], measured: Measured): number {
   const { starvedWaitMs = 0, statementsAt, usualMs } = measured
@@ -92,9 +105,10 @@ function distanceMsTo(copy: CopyView, { peers, options }: Situation, measured: M
 }
 
 /**
- * Returns the wait as a multiple of the read's usual time. A queue has all statements that need
- * the host's CPU: at the primary also the reads that ask for its position, and at the local copy
- * those that this node relays. Without them, the one host that all reads depend on would look best.
+ * Returns the read's wait in the queue of a copy, as a multiple of the read's usual time. The queue
+ * includes everything that needs the CPU of the copy's host. At the primary, that includes requests
+ * for its log position. At the local copy, it includes the statements that this node relays to
+ * peers. Otherwise the host that all reads depend on would look less busy than it is.
  */
 function queueAt(
   copy: CopyView,
@@ -105,8 +119,9 @@ function queueAt(
   const { count, connecting } = statementsAt(copy.peerId)
   let forCpu = perStatement * count
   if (copy.role === 'primary') {
-    // Reads wait for a near primary's position only if it lacks CPU, so this read would delay each.
-    // At a far primary they wait for the distance, and count only while statements run there.
+    // Reads that wait for a nearby primary's log position show that the primary is short of CPU, so
+    // running this read there would delay each of them. With a distant primary they only wait for
+    // the network, so they count only while statements run at the primary.
     const isNear = copy !== local && questionMs <= options.tieMs
     forCpu += waitingForPosition * (isNear ? alone : count > 0 ? perStatement : 0)
   }
@@ -114,10 +129,11 @@ function queueAt(
     let relayed = waitingForPosition
     for (const there of peers().map(({ peerId }) => statementsAt(peerId)))
       relayed += there.count + there.connecting
-    // Relaying a long read takes only a part of its time, unless the host has none to spare.
+    // A relayed read counts only by the share of its time that forwarding takes. On an overloaded
+    // host it counts in full.
     const all = count + relayed * (local.overloaded ? 1 : Math.min(1, forwardMs / usualMs))
     forCpu = Math.max(perStatement * all, alone * ((all + 1) / fullCores - 1))
   }
-  // Each statement that ends frees a connection.
+  // Add the wait behind the sessions that need a connection. Each finished statement frees one.
   return forCpu + ((alone + forCpu) * connecting) / Math.max(1, count)
 }

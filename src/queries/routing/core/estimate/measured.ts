@@ -1,4 +1,4 @@
-/** The figures from which estimates are made (estimate.ts). */
+/** The measurements from which estimate.ts predicts the response time of a read at each copy. */
 import type { PeerView } from '../types.ts'
 import type { Pace } from '../record/pace-fit.ts'
 
@@ -20,15 +20,21 @@ export interface Measured {
   readonly usualMs: number
   /** The CPU time that this node needs to forward a read. */
   readonly forwardMs: number
-  /** The shortest recent round trip on the way that the read would take; null if unmeasured. */
+  /** The shortest recent round trip to a peer, on the route of this read; null if unmeasured. */
   readonly distanceMsTo: (peer: PeerView) => number | null
   readonly paceAt: (peerId: string) => Pace
   readonly statementsAt: (peerId: string) => Readonly<NodeStatements>
-  /** The round trip for which a replica waits for the primary's position; 0 if it need not. */
+  /**
+   * The round trip to ask the primary for its log position before a read at a replica; 0 if the
+   * read does not need that position.
+   */
   readonly questionMs: number
-  /** The time that a starved node needs for its questions before a read at a replica. */
+  /**
+   * The recent time to fetch log positions before a read at a replica, while this node is short of
+   * CPU; otherwise 0.
+   */
   readonly starvedWaitMs?: number
-  /** The other reads that wait for that position. */
+  /** The number of other reads that are waiting for the primary's log position. */
   readonly waitingForPosition: number
   readonly lagWaitMsAt: (peerId: string) => number
   /** The number of local cores if statements occupy them all; otherwise null. */

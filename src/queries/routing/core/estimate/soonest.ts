@@ -1,7 +1,8 @@
 /**
- * Orders copies by their estimates (estimate.ts). Among those within the tie of the soonest, the
- * local copy comes first, then the replicas, which relieve the primary. A copy that health has put
- * in reserve takes the read only if it answers `reliefRatio` times sooner.
+ * Orders copies by their estimated response time (estimate.ts). Copies that are nearly as fast as
+ * the fastest count as tied. Among tied copies the local copy comes first, then the replicas,
+ * because they take load off the primary. A reserve copy, such as an overloaded one, normally takes
+ * the read only if it would answer `reliefRatio` times sooner.
  */
 import type { Situation } from '../choice.ts'
 import type { RoutingOptions } from '../options.ts'
@@ -12,21 +13,24 @@ import { estimate, type Estimated } from './estimate.ts'
 import type { Measured } from './measured.ts'
 import { SHORT_READ_MS } from '../record/statement-times.ts'
 
-/** From this CPU use on, a statement waits for a core about as long as it runs. */
+/** At or above this CPU usage, a statement waits for a core about as long as it runs. */
 const BUSY_CPU_PERCENT = 50
 
-/** The times of short reads scatter so much that only this multiple shows a slower server. */
+/**
+ * For short reads, a replica counts as slower than the primary only if it takes this many times as
+ * long. Smaller differences are measurement noise.
+ */
 const SLOWER_SERVER_RATIO = 2
 
 export interface Field {
-  /** The copies that health prefers; never empty. */
+  /** The copies in the best health, which normally take the read; never empty. */
   readonly preferred: readonly CopyView[]
   readonly reserves: readonly CopyView[]
 }
 
 export interface Soonest {
   readonly first: Estimated
-  /** The preferred copies by their totals, without `first`. */
+  /** The preferred copies other than `first`, in order of estimated response time. */
   readonly others: readonly Estimated[]
 }
 
@@ -42,18 +46,21 @@ export function soonest(field: Field, situation: Situation, measured: Measured):
 }
 
 /**
- * A peer yields only if it has a queue: distance sends no read to an overloaded copy. The exception
- * is a short read, which stays if the local copy answers before the read could reach the peer.
+ * Whether a reserve copy, such as an overloaded one, should take the read instead of `best`, the
+ * fastest preferred copy. If `best` is a peer, it loses the read only if it has a queue, so network
+ * distance alone never sends a read to an overloaded copy. The exception is a short read, which
+ * stays on the local copy if it would finish there in less than the network time of `best`.
  */
 function outruns(reserve: Estimated, best: Estimated, situation: Situation): boolean {
   const { request, local, options } = situation
   const isShortHere = reserve.copy === local && (request.costMs ?? Infinity) < SHORT_READ_MS
   if (isShortHere && reserve.totalMs < wayMsOf(best) - options.tieMs) return true
   if (best.copy !== local && best.queueMs === 0) return false
-  // Both copies cost the shorter of their two ways in any case.
+  // Leave out the network time that the read would spend with either copy.
   const [bestWayMs, reserveWayMs] = [wayMsOf(best), wayMsOf(reserve)]
   const reserveMs = reserve.totalMs - Math.min(bestWayMs, reserveWayMs)
-  // An overload ends late, so the reserve may have less load by now than the peer with the queue.
+  // A copy stays marked as overloaded for a while after its load has dropped. So the reserve may by
+  // now be less loaded than `best`, and then it only has to be faster by any amount.
   const isLessLoaded = best.copy !== local && loadOf(reserve.copy) < (best.copy.cpuPercent ?? 0)
   return (isLessLoaded ? 1 : options.reliefRatio) * reserveMs < best.totalMs - bestWayMs
 }
@@ -109,8 +116,9 @@ function withinTie(all: readonly Estimated[], situation: Situation, measured: Me
 }
 
 /**
- * Adds what a peer's refusals and broken queries count for (../feedback/response-time.ts). That
- * sends reads to other replicas, but never keeps them at the primary or at an overloaded node.
+ * Returns the estimated response time plus the penalty for the peer's recent refused and broken
+ * queries (../feedback/response-time.ts). The penalty shifts reads to other replicas, but never
+ * keeps them at the primary or at an overloaded node.
  */
 function withPenaltyMs({ copy, totalMs }: Estimated): number {
   return totalMs + ('feedback' in copy ? (copy.feedback?.penaltyMs ?? 0) : 0)
@@ -120,12 +128,13 @@ function withPenaltyMs({ copy, totalMs }: Estimated): number {
 function relieves(replica: Estimated, primary: Estimated, situation: Situation): boolean {
   const { request, local, peers, options } = situation
   let laterMs = replica.totalMs - withPenaltyMs(primary)
-  // `prefer-remote` is the way to ask for a replica whatever it has to wait for.
+  // With `prefer-remote`, the client accepts a replica's waits for the log position and for lag.
   if (request.hints.preferRemote) laterMs -= replica.questionMs + replica.lagMs
   if (request.costMs === 0 && replica.serviceMs < SLOWER_SERVER_RATIO * primary.serviceMs)
     laterMs -= Math.max(0, replica.serviceMs - primary.serviceMs)
-  // The primary must not get all reads of a sick replica. A replica that is merely a little slower
-  // takes them, and one that is much slower will be found to be sick too.
+  // While a replica is sick (slow or failing), the primary must not inherit all its reads. So a
+  // healthy replica may take them even if it runs them somewhat more slowly than the primary. A
+  // much slower replica does not qualify, since it will be marked as sick too.
   const isAvoided = (copy: CopyView): boolean =>
     copy.role !== 'primary' && copy.trouble !== undefined
   const isFit =
@@ -134,13 +143,15 @@ function relieves(replica: Estimated, primary: Estimated, situation: Situation):
     laterMs = Math.min(laterMs, waitMsOf(replica) - waitMsOf(primary) - primary.serviceMs)
   const tieMs = tieMsOf(primary, options)
   if (replica.distanceMs - primary.distanceMs > tieMs) return false
-  // A long read burdens the primary, and hardly notices a question or some lag.
+  // Let the tolerated delay grow with the read's execution time. A long read puts much load on the
+  // primary, and a short wait at a replica hardly matters to it.
   return laterMs <= Math.max(tieMs, options.tieRatio * primary.serviceMs)
 }
 
 /**
- * Whether the tie goes to a far, idle primary. A replica cannot relieve it of a short read, since
- * it gets a question in its place.
+ * Whether a short read goes to a distant, idle primary that is about as fast as the best copy.
+ * Using a replica would not reduce the primary's load, because the primary would have to answer a
+ * request for its log position instead of the read.
  */
 function keepsShortRead(
   primary: Estimated,
@@ -151,7 +162,7 @@ function keepsShortRead(
   const isShort = usualMs < SHORT_READ_MS && !request.hints.preferRemote
   const { cpuPercent, isSlowed = false } = primary.copy as PeerView
   const isIdle = !isSlowed && (cpuPercent ?? 0) < BUSY_CPU_PERCENT
-  // A nearer replica still saves a transaction the long ways of its BEGIN and COMMIT.
+  // Still prefer a replica with less network time, as for a transaction's BEGIN and COMMIT.
   const isOnTheWay = wayMsOf(primary) - wayMsOf(best) <= options.tieMs
   const isTied = primary.totalMs - best.totalMs <= tieMsOf(primary, options)
   return questionMs > options.tieMs && isShort && isIdle && isOnTheWay && isTied

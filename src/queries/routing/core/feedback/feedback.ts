@@ -1,15 +1,18 @@
 /**
- * What this node learns about its peers from its own queries and probes. Nothing of it is hearsay,
- * so it is fresh and true for the path from here. Three figures keep nodes from all choosing the
- * same peer:
+ * Tracks what this node learns about its peers from its own queries and probes. None of it comes
+ * from gossip, so it is fresh and reflects the network path from this node. Three measures keep
+ * nodes from all choosing the same peer:
  *
- * - the **response time**, sensitive to peaks (response-time.ts). The delay of this node's own
- *   event loop is subtracted, or a busy node would find all its peers slow, the nearest ones most;
- * - a few **probes**, requested with each query and used for few queries (probes.ts);
- * - **warmth**: a new or returning peer has a cold cache and no queue, so it looks best to
- *   everyone. Its share rises linearly over half a minute (after Envoy's slow start, aggression 1).
+ * - the **response time**, which is sensitive to peaks (response-time.ts). This node's own event
+ *   loop delay is subtracted. Otherwise a busy node would find all its peers slow, and the nearest
+ *   peers would be distorted most;
+ * - a few **probes** of the peers' load, requested with each query and used for only a few queries
+ *   (probes.ts);
+ * - **warmth**: a new or returning peer has a cold cache, but looks best to every node because it
+ *   has no queue. So its share of queries rises linearly over half a minute (after Envoy's slow
+ *   start, aggression 1).
  *
- * Queries in flight count from their dispatch, so that a queue on this side is included.
+ * A query counts as in flight from its dispatch, so that queueing on this node is included.
  */
 import { Deadlines } from '../../../../base/core/deadlines.ts'
 import { randomInteger, type Random } from '../../../../base/core/random.ts'
@@ -36,7 +39,10 @@ export interface ProbeInput {
   readonly latencyMs: number
 }
 
-/** Ask the peer for a `ProbeInput`; report with `handleProbe` or `handleProbeLost`. */
+/**
+ * Tells the caller to probe a peer's load, and to report the result with `handleProbe` or
+ * `handleProbeLost`.
+ */
 export type FeedbackEffect = { readonly kind: 'probe'; readonly peerId: string }
 
 export interface FeedbackCounters {
@@ -58,7 +64,7 @@ interface Peer {
   responseTime: ResponseTime
   warmSinceMs: number
   ejectedUntilMs: number
-  /** Removed with queries still in flight; kept only to count them. */
+  /** The peer was removed with queries still in flight. Its entry is kept only to count them. */
   isGone: boolean
 }
 
@@ -120,7 +126,10 @@ export class FeedbackBook {
 
   // --- inputs
 
-  /** The peer starts to serve: begins its slow start and keeps only the count of its queries. */
+  /**
+   * Call it when a peer starts to serve queries. Begins the peer's slow start, and resets
+   * everything known about the peer except its number of queries in flight.
+   */
   handleAppeared(nowMs: number, peerId: string): void {
     this.#peers.set(peerId, { ...this.#newPeer(nowMs), inFlight: this.inFlight(peerId) })
     this.#probes.remove(peerId)
@@ -172,7 +181,10 @@ export class FeedbackBook {
     }
   }
 
-  /** Accepts unrequested figures too, such as those in query answers. Counts unusable ones. */
+  /**
+   * Records a peer's load from a probe response, or from a query response that carries the same
+   * values. Invalid values and values from unknown peers are counted and dropped.
+   */
   handleProbe(nowMs: number, peerId: string, { inFlight, latencyMs }: ProbeInput): void {
     this.#deadlines.delete(peerId)
     const peer = this.#peers.get(peerId)
@@ -187,7 +199,7 @@ export class FeedbackBook {
     else this.counters.probesIgnored++
   }
 
-  /** The probe failed, so an older probe of the peer is dropped too. */
+  /** Records that a probe failed, and drops the peer's earlier probe result too. */
   handleProbeLost(_nowMs: number, peerId: string): void {
     if (this.#deadlines.atMs(peerId) === undefined) return
     this.#deadlines.delete(peerId)
@@ -221,8 +233,8 @@ export class FeedbackBook {
   // --- commands
 
   /**
-   * Requests the probes that go with one query, to random candidates without an unanswered probe.
-   * Call it only if the strategy uses probes. O(probesPerQuery).
+   * Returns the probes to send for one query. Their targets are random candidates that have no
+   * unanswered probe. Call it only if the routing strategy uses probes. O(probesPerQuery).
    */
   requestProbes(
     nowMs: number,
@@ -286,7 +298,7 @@ export class FeedbackBook {
     }
   }
 
-  /** Removes the newcomer and returns false if there are too many peers. */
+  /** Enforces `peersMax`: if it is exceeded, removes the peer just added and returns false. */
   #bound(peerId: string): boolean {
     if (this.#peers.size <= this.options.peersMax) return true
     this.#peers.delete(peerId)

@@ -1,23 +1,23 @@
 /**
- * Ejects peers for a while whose answers are much worse than those of the others (after Envoy's
- * outlier detection). Three signs:
+ * Temporarily ejects a peer from routing if it does much worse than the other peers (after Envoy's
+ * outlier detection; "Extension" marks what Envoy does not do). There are three criteria:
  *
- * - **consecutive failures**: several broken queries without an answer in between; checked at once;
+ * - **consecutive failures**, checked at once: several broken queries without an answer in between;
  * - **success rate**, checked each interval: more than 1.9 standard deviations (Envoy's
  *   success_rate_stdev_factor) below the mean of all peers with enough queries;
  * - **latency**, checked each interval. Extension: several times the median of the other peers of
- *   the same database, and by a margin that distance alone does not explain. The figure of a peer
- *   is the geometric mean of its answers, which one very slow query hardly moves.
+ *   the same database, and by a margin that distance alone does not explain. A peer's latency is
+ *   the geometric mean of its response times, which one very slow query hardly changes.
  *
- * An ejection lasts 30 s times the number of recent ejections; each interval in service takes one
- * of them back (Envoy). Extension: only an interval without a broken query does, or a sick peer
- * with few queries would always be at its first ejection. Refused and cancelled queries are no
- * sign: a peer that reports its overload is healthy.
+ * An ejection lasts 30 s times the peer's count of recent ejections. Each interval in service
+ * lowers that count by one (Envoy). Extension: only an interval without a broken query lowers it.
+ * Otherwise a faulty peer with few queries would always get the shortest ejection. Refused and
+ * cancelled queries do not count, because a peer that reports its overload is healthy.
  *
- * Ejecting helps only while other peers can carry the load. So at most a share of a database's
- * peers is out, at least one may be, and never the only one. Extension: the share is counted per
- * database, not per mesh, or both copies of a small database could be out at once. A peer that is
- * the only one for any of its databases stays in.
+ * Ejecting helps only while other peers can carry the load. So only a limited share of a database's
+ * peers may be ejected at once. One ejection is always allowed, but never that of a peer that is
+ * the only one for any of its databases. Extension: the share is counted per database, not per
+ * mesh. Otherwise both copies of a small database could be ejected at once.
  */
 import { Deadlines } from '../../../../base/core/deadlines.ts'
 import type { QueryOutcome } from './feedback.ts'
@@ -118,12 +118,13 @@ export function parseOutlierOptions(input: Readonly<Partial<OutlierOptions>> = {
 
 export type EjectionReason = 'consecutive-failures' | 'success-rate' | 'latency'
 /**
- * `time`: the ejection is over. `share`: peers left, and too many of the remaining ones are out.
+ * Why an ejected peer is readmitted. `time`: its ejection has expired. `share`: the database's
+ * peers have changed, and too large a share of them is now ejected.
  */
 export type ReturnReason = 'time' | 'share'
 
 export type OutlierEffect =
-  /** `detail` is for people: "5 queries in a row failed". `ejections` includes this one. */
+  /** `detail` is readable text: "5 queries in a row failed". `ejections` includes this one. */
   | {
       readonly kind: 'ejected'
       readonly peerId: string
@@ -143,7 +144,7 @@ export interface OutlierInput {
 export interface OutlierCounters {
   ejected: number
   returned: number
-  /** Ejections skipped because too many peers of a database would be out. */
+  /** Ejections skipped because too many peers of a database would be ejected at once. */
   spared: number
   /** Outcomes of unknown peers or with an invalid duration. */
   ignored: number
@@ -164,7 +165,10 @@ interface Peer {
   answered: number
   broken: number
   ejections: number
-  /** Start of service, or last return. Only whole intervals in service take an ejection back. */
+  /**
+   * When the peer was added or last readmitted. Its `ejections` count falls only after a whole
+   * interval in service.
+   */
   inSinceMs: number
   /** Null unless ejected. */
   ejectedUntilMs: number | null
@@ -334,7 +338,7 @@ export class Outliers {
   }
 
   #sweep(nowMs: number): OutlierEffect[] {
-    // Take ejections back first, so that a new one of this sweep counts in full.
+    // Lower the ejection counts first, so that an ejection in this sweep is not discounted at once.
     for (const peer of this.#peers.values()) {
       const wasIn =
         peer.ejectedUntilMs === null && nowMs - peer.inSinceMs >= this.options.intervalMs
@@ -353,7 +357,7 @@ export class Outliers {
     return effects
   }
 
-  /** Ejects the worst peers first, as many as the share allows. */
+  /** Ejects peers with a low success rate, worst first, as far as `ejectedShareMax` allows. */
   #ejectBySuccessRate(nowMs: number): OutlierEffect[] {
     const rates = [...this.#peers]
       .filter(
@@ -366,7 +370,7 @@ export class Outliers {
     )
   }
 
-  /** Ejects the slowest peers first, as many as the share allows. */
+  /** Ejects peers with a high latency, slowest first, as far as `ejectedShareMax` allows. */
   #ejectByLatency(nowMs: number): OutlierEffect[] {
     return [...this.#answers].flatMap(([database, byPeer]) => {
       const times = [...byPeer]
@@ -393,8 +397,8 @@ export class Outliers {
       return []
     }
     const { baseEjectionMs, ejectionMsMax } = this.options
-    // Ejections that no longer lengthen the time are not counted, or they would take longer to be
-    // taken back.
+    // Cap the count where the ejection reaches its maximum duration. A higher count would only take
+    // longer to fall back to 0.
     peer.ejections = Math.min(peer.ejections + 1, Math.ceil(ejectionMsMax / baseEjectionMs))
     peer.consecutiveFailures = 0
     const forMs = Math.min(ejectionMsMax, baseEjectionMs * peer.ejections)
@@ -411,7 +415,7 @@ export class Outliers {
     peer.inSinceMs = nowMs
     peer.consecutiveFailures = 0
     this.#deadlines.delete(`return:${peerId}`)
-    // Sweeps take its ejections back, even without queries.
+    // Schedule a sweep, so that the peer's ejection count falls even if no queries arrive.
     this.#scheduleSweep(nowMs)
     this.counters.returned++
     return [{ kind: 'returned', peerId, reason }]
@@ -423,7 +427,10 @@ export class Outliers {
     return servers < 2 ? 0 : Math.max(1, Math.floor(servers * this.options.ejectedShareMax))
   }
 
-  /** Readmits ejected peers, the one with the least time left first, until the share is kept. */
+  /**
+   * Readmits ejected peers until no database has more of them than allowed. The peer whose ejection
+   * would end soonest comes first.
+   */
   #returnBeyondShare(nowMs: number, databases: readonly string[]): OutlierEffect[] {
     const effects: OutlierEffect[] = []
     for (const database of databases) {
@@ -453,7 +460,7 @@ export class Outliers {
 
 interface Outlier {
   readonly peerId: string
-  /** Compares the peer with the others, for people. */
+  /** Readable text that compares the peer with the other peers. */
   readonly detail: string
 }
 

@@ -1,13 +1,14 @@
 /**
- * Keeps the probes that a choice may use (Prequal: Wydrowski et al., "Load is Not What You Should
- * Balance", NSDI'24, §4). They are few and young, and each serves only a few queries, because a
- * figure that many queries follow is no longer true. A query adds itself to the queries in flight
- * of the probe that it follows. Each query also drops some probes, alternately the worst and the
- * oldest; otherwise the pool would end up holding only bad ones.
+ * Keeps the recent probe results (a peer's latency and queries in flight) from which routing
+ * chooses a peer (Prequal: Wydrowski et al., "Load is Not What You Should Balance", NSDI'24, §4).
+ * The pool is small and its results expire quickly. Each result serves only a few queries, because
+ * those queries change the load that it reports. A query sent to a peer raises the in-flight count
+ * in that peer's result. Each query also drops some results, alternately the worst and the oldest.
+ * Otherwise the good results would be used up, and only bad ones would remain.
  *
- * Extensions: one probe per peer, the latest, where Prequal keeps all, since a mesh is often
- * smaller than the pool. For the same reason the number of uses is an option: Prequal's formula for
- * it has no finite value while the pool is as large as the number of peers.
+ * Differences from Prequal: only the latest result of each peer is kept, since a mesh often has
+ * fewer peers than the pool has slots. For the same reason the number of uses is an option:
+ * Prequal's formula for it has no finite value while the pool is as large as the number of peers.
  *
  * Every operation scans the whole pool, which is small.
  */
@@ -19,7 +20,10 @@ type ProbeOptions = Pick<
   'probesMax' | 'probeAgeMsMax' | 'probeUsesMax' | 'removalsPerQuery'
 >
 
-/** Quantile of recent queries in flight above which a probe is hot (Q_RIF, §4: 2^-0.25). */
+/**
+ * A probe is "hot" if its number of queries in flight is above this quantile of recent probes
+ * (Q_RIF in §4 of the Prequal paper: 2^-0.25).
+ */
 const hotQuantile = 0.84
 const recentMax = 64
 
@@ -37,7 +41,7 @@ export class ProbePool {
   /** Ring buffer with the queries in flight of the latest probes. */
   readonly #recent: number[] = []
   #recentNext = 0
-  /** The same figures in ascending order, because every query needs their quantile. */
+  /** The values of `#recent` in ascending order, because every query needs their quantile. */
   readonly #recentSorted: number[] = []
   #removalsDue = 0
   #isOldestNext = false
@@ -73,7 +77,7 @@ export class ProbePool {
     this.#noteInFlight(inFlight)
   }
 
-  /** A query is sent to the peer, by whatever strategy. */
+  /** Call it for each query sent to a peer, whichever routing strategy chose the peer. */
   recordQuery(nowMs: number, peerId: string): void {
     if (this.#probes.size === 0) return
     this.#dropOld(nowMs)
@@ -85,7 +89,7 @@ export class ProbePool {
     }
     this.#removalsDue += this.#options.removalsPerQuery
     for (; this.#removalsDue >= 1; this.#removalsDue--) {
-      // Keep the last one: a poor figure is better than none.
+      // Keep the last probe in the pool: a poor result is more useful than none.
       if (this.#probes.size > 1) {
         if (this.#isOldestNext) this.#removeOldest()
         else this.#removeWorst()

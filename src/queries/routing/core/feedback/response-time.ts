@@ -63,13 +63,19 @@ export class ResponseTime {
     this.#raise(nowMs, Math.max(durationMs, refusedFactor * (this.#answeredMs ?? priorMs)))
   }
 
-  /** `durationMs` is a lower bound of the response time. A peer without an estimate stays so. */
+  /**
+   * Records a query that was cancelled after `durationMs`. That is only a lower bound of the
+   * response time, so it can raise an existing estimate, but never lowers or creates one.
+   */
   recordCancelled(nowMs: number, durationMs: number): void {
     const estimateMs = this.estimateMs(nowMs)
     if (estimateMs !== null && durationMs > estimateMs) this.#set(nowMs, durationMs)
   }
 
-  /** A failure also restores what has decayed since the last outcome. */
+  /**
+   * Raises the estimate to at least `levelMs` after a failure, and undoes its decay since the last
+   * outcome.
+   */
   #raise(nowMs: number, levelMs: number): void {
     this.#hasFailed = true
     this.#set(nowMs, Math.max(levelMs, this.#estimateMs ?? 0))
@@ -77,7 +83,7 @@ export class ResponseTime {
 
   #set(nowMs: number, estimateMs: number): void {
     this.#estimateMs = estimateMs
-    // Both values share one timestamp, so decay this one to it.
+    // `#answeredMs` shares the timestamp `#atMs`, so apply its decay before the timestamp advances.
     if (this.#answeredMs !== null) this.#answeredMs *= this.#share(nowMs)
     this.#atMs = Math.max(this.#atMs, nowMs)
   }

@@ -1,16 +1,19 @@
 /**
- * The health of one copy, as the reads of this node's clients have found it. A copy is sick only
- * once another copy has done better with the same statement. So a statement that is slow or fails
- * everywhere blames no copy.
+ * Tracks the health of one copy of a database, judged by the reads of this node's clients. A copy
+ * counts as sick only after a different copy has done better with the same statement. So no copy is
+ * blamed for a statement that is slow or fails everywhere.
  *
- *     healthy ── a sign (suspicion.ts) ──▶ suspected ── better elsewhere ──▶ sick ◀─┐
- *        ▲  │                                  │                             ▲ │    │ trouble
- *        │  └── a read left, and was answered ─┼─────────────────────────────┘ │    │ again
- *        ├───── no better elsewhere ───────────┘            a trial succeeds   ▼    │
- *        └───── no trouble for a while ─────────────────────────────────── recovering
+ *     healthy    ─▶ suspected   its reads look slow (suspicion.ts), or a read is stuck there
+ *     healthy    ─▶ sick        a read gave up on this copy, and a different copy answered it
+ *     suspected  ─▶ sick        the same statements do better at other copies
+ *     suspected  ─▶ healthy     they do no better at other copies
+ *     sick       ─▶ recovering  a trial read succeeds
+ *     recovering ─▶ sick        the trouble returns
+ *     recovering ─▶ healthy     there is no trouble for a while
  *
- * Reads avoid a suspected copy for a moment, and a sick one until a trial is due. The pause before
- * a trial doubles with each relapse, and the time until the next suspicion with each false one.
+ * Reads avoid a suspected copy for a few seconds, and a sick copy until a trial read is due. The
+ * pause before a trial doubles with each relapse. After a false suspicion the copy is not suspected
+ * for a while, and that time doubles with each further false suspicion.
  */
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import type { Trouble } from '../../../../databases/copies/core/trouble.ts'
@@ -18,20 +21,35 @@ import type { RoutingOptions } from '../options.ts'
 import { COLD_ANSWERS } from './paces.ts'
 import type { Sign } from './suspicion.ts'
 
-/** So many more comparisons for than against end a suspicion, or the other way round. */
+/**
+ * Each comparison of a suspected copy with a different copy is a vote. A lead of this many votes
+ * decides whether the suspected copy is sick or healthy.
+ */
 const COMPARISONS = 2
 const SUSPECTED_MS = 3_000
-/** After a false suspicion, long reads are no sign for this time. */
+/**
+ * After a copy was wrongly suspected because of long reads, long reads raise no new suspicion for
+ * `ms`. The time doubles with each false suspicion, up to `msMax`.
+ */
 const TRUSTED = { ms: 30_000, msMax: 600_000 } as const
 const RECOVERING_MS = 5_000
 const AT_LIMIT_RATIO = 1 / 4
-/** Damage may show in few reads. It is remembered longer, unless a failed statement succeeds. */
+/**
+ * How long a copy with damaged data stays in the state `recovering`. The time is long because only
+ * a few reads may touch the damage. It is shorter once a statement that had failed there succeeds.
+ */
 const DAMAGED = { ms: 300_000, afterSuccessMs: 15_000 } as const
-/** A sick copy that gets no trial for this long is given a new chance. */
+/** A sick copy counts as healthy again if its trial read is due for this long and none comes. */
 const UNTRIED_MS = 60_000
-/** A statement is slow for some of its parameters if other copies are this often about as slow. */
+/**
+ * When to blame a statement's parameter values instead of the slow copy: other copies have taken at
+ * least `timeRatio` of the slow time, in at least `answers` runs and `answersRatio` of all runs.
+ */
 const VARIES = { timeRatio: 0.75, answers: 3, answersRatio: 1 / 32 } as const
-/** The lock of a migration makes reads overdue too, so their first trials come sooner. */
+/**
+ * Shortens the pause before trial reads at a copy where reads waited too long. The cause may be
+ * only a brief lock, such as that of a schema migration.
+ */
 const OVERDUE_PAUSE_RATIO = 1 / 4
 const STATEMENTS_MAX = 32
 const IGNORED_MAX = 256
@@ -46,23 +64,26 @@ export interface Answered {
   readonly startedMs: number
   /** The time of the read without its round trip. */
   readonly workMs: number
-  /** That time without the queue of this node's reads. */
+  /** `workMs` without the estimated wait behind this node's other statements at the copy. */
   readonly aloneMs: number
   readonly distanceMs: number
 }
 
-/** A statement that had trouble at the copy. Its time there is Infinity if it failed. */
+/**
+ * The times of a statement that was slow or failed at this copy, here and at other copies. `hereMs`
+ * is Infinity if the statement failed.
+ */
 interface Compared {
   readonly hereMs: number
   elsewhereMs: number | null
-  /** Whether it has been slow at the copy again, although reads avoided that. */
+  /** Set if the statement ran slowly at this copy again while reads were avoiding the copy. */
   hasStayed?: true
-  /** The answers of other copies, and those among them that were about as slow. */
+  /** How often other copies have answered the statement, and how often about as slowly as here. */
   answers?: number
   slowAnswers?: number
 }
 
-/** A time without suspicion, and the number of false ones in a row. */
+/** Until when no new suspicion is raised, and the number of false suspicions in a row. */
 interface Trust {
   untilMs: number
   times: number
@@ -86,11 +107,20 @@ export class CopyHealth {
   #trialAtMs = Infinity
   #relapses = 0
   readonly #statements = new RecentMap<string, Compared>(STATEMENTS_MAX)
-  /** The statements whose times are no sign for now. Some cannot move, such as those that lock. */
+  /**
+   * Statements whose slow runs temporarily do not count against this copy. They are slow at other
+   * copies too, or cannot move to a different copy, for example because they take locks.
+   */
   readonly #ignored = new RecentMap<string, Trust & { upToMs: number }>(IGNORED_MAX)
-  /** The answers of this copy and of others in the present period of its recovery. */
+  /**
+   * The reads that this copy and other copies have answered in the current recovery period, and
+   * whether a read was sent elsewhere because of this copy's queue.
+   */
   #recovery = { here: 0, elsewhere: 0, hasQueued: false }
-  /** `answers` counts those of other copies, and `warmAtMs` is when their cold ones had come. */
+  /**
+   * The current suspicion. `answers` counts the reads that other copies have answered since it
+   * began. From `warmAtMs` on, the caches of those copies count as warm.
+   */
   #suspicion = { sign: 'late' as Sign, sinceMs: 0, score: 0, answers: 0, warmAtMs: Infinity }
   readonly #trust: Record<Sign, Trust> = {
     late: { untilMs: -Infinity, times: 0 },
@@ -122,7 +152,7 @@ export class CopyHealth {
     return ignored !== undefined && nowMs < ignored.untilMs && ms <= ignored.upToMs
   }
 
-  /** Ends a state whose time is over. Call it before the other methods. */
+  /** Moves to the next state if the current one has expired. Call it before the other methods. */
   handleTime(nowMs: number): void {
     if (this.state === 'healthy' || nowMs < this.#untilMs) return
     if (this.state === 'suspected') this.#acquit(this.#untilMs)
@@ -130,7 +160,10 @@ export class CopyHealth {
     else if (this.state === 'recovering' || nowMs >= this.#untilMs + UNTRIED_MS) this.#clear()
   }
 
-  /** A copy at its CPU limit is quick for as long as a good part of its reads leaves its queue. */
+  /**
+   * Whether a recovering copy may look fast only because its queue sends many of its reads to other
+   * copies. Such a copy is probably still at its CPU limit.
+   */
   get #isAtLimit(): boolean {
     const { here, elsewhere, hasQueued } = this.#recovery
     return hasQueued && elsewhere > AT_LIMIT_RATIO * (here + elsewhere)
@@ -142,7 +175,10 @@ export class CopyHealth {
     this.#recovery = { here: 0, elsewhere: 0, hasQueued: false }
   }
 
-  /** `timesMs` has the statements in question by their outlines. */
+  /**
+   * Marks the copy as suspected. `timesMs` has the time of each slow statement at this copy, keyed
+   * by its outline (its text without literal values).
+   */
   suspect(nowMs: number, sign: Sign, trouble: Trouble, timesMs: Iterable<[string, number]>): void {
     for (const [outline, hereMs] of timesMs)
       this.#statements.set(outline, { hereMs, elsewhereMs: null })
@@ -152,12 +188,15 @@ export class CopyHealth {
     this.#suspicion = { sign, sinceMs: nowMs, score: 0, answers: 0, warmAtMs: Infinity }
   }
 
-  /** Reads avoid the copy until its next trial. `outline` is the statement that has shown why. */
+  /**
+   * Marks the copy as sick, so that reads avoid it until its next trial read. `outline` identifies
+   * the statement that was slow or failed.
+   */
   blame(nowMs: number, trouble: Trouble, outline?: string): void {
     const { slowTrialMs, slowTrialMsMax } = this.#options
     const { hereMs = Infinity, elsewhereMs = null } = trouble
     if (outline !== undefined) this.#statements.set(outline, { hereMs, elsewhereMs })
-    // The other reads that were at the copy bring no news.
+    // Reads that were already running when the copy became sick must not count as further relapses.
     const isNews = this.state !== 'sick' || this.#trialAtMs <= nowMs || nowMs >= this.#untilMs
     if (isNews || this.isSlow) this.trouble = trouble
     if (!isNews) return
@@ -168,7 +207,8 @@ export class CopyHealth {
   }
 
   /**
-   * A read was placed at the copy. If a trial is due, this is the one, and the others stay away.
+   * Call it when a read is routed to the copy. If a trial is due, this read becomes the trial, and
+   * other reads keep avoiding the copy.
    */
   handlePlaced(nowMs: number): void {
     if (!this.isTrialDue(nowMs)) return
@@ -176,12 +216,12 @@ export class CopyHealth {
     this.#untilMs = nowMs + this.#options.slowTrialMs
   }
 
-  /** A read has left the copy's queue. */
+  /** Call it when a read is sent to a peer because statements are queueing at this copy. */
   handleQueue(): void {
     this.#recovery.hasQueued = true
   }
 
-  /** The copy itself has answered. `usualMs` is the statement's time at healthy copies. */
+  /** Records a read that this copy answered. `usualMs` is its usual time at healthy copies. */
   handleAnswer(nowMs: number, read: Answered, usualMs: number): void {
     if (this.trouble === null) return
     const { outline, startedMs, workMs, aloneMs } = read
@@ -205,7 +245,7 @@ export class CopyHealth {
     } else this.blame(nowMs, { code: 'slow', hereMs: workMs, elsewhereMs }, outline)
   }
 
-  /** A healthy copy has answered. */
+  /** Records a read that a different, healthy or recovering copy answered, for comparison. */
   handleAnswerElsewhere(nowMs: number, read: Answered): void {
     const known = this.#statements.get(read.outline)
     if (known !== undefined)
@@ -217,7 +257,8 @@ export class CopyHealth {
       return this.#statements.size === 0 ? this.#clear() : undefined
     }
     if (this.state !== 'suspected') return
-    // The other copy may be cold, so its first answers can confirm a suspicion but not refute it.
+    // The other copy's caches may be cold. So its first answers count if they are faster than this
+    // copy's, but do not clear this copy if they are slow.
     const suspicion = this.#suspicion
     const isWarm = read.startedMs >= suspicion.warmAtMs
     if (++suspicion.answers <= COLD_ANSWERS) this.#untilMs = nowMs + SUSPECTED_MS
@@ -243,7 +284,8 @@ export class CopyHealth {
   #convict(nowMs: number, hereMs: number, elsewhereMs: number): void {
     const trouble = this.trouble as Trouble
     this.#trust.late.times = this.#trust.long.times = 0
-    // The usual time of a statement that was long from the start is that of this very copy.
+    // If the copy was slow from the start, the statement's usual time was learned from this copy.
+    // So measure the slowness against the other copy's time instead.
     if (this.#suspicion.sign === 'long') this.slowness = hereMs / elsewhereMs
     this.blame(nowMs, hereMs === Infinity ? trouble : { ...trouble, hereMs, elsewhereMs })
   }
@@ -252,7 +294,7 @@ export class CopyHealth {
     const { slowTrialMs, slowTrialMsMax } = this.#options
     const { sign, answers } = this.#suspicion
     const trust = this.#trust[sign]
-    // A first comparison that has only warmed the other copy is soon repeated.
+    // If the first suspicion only warmed the other copy's caches, allow a new suspicion soon.
     const isRefuted = answers > COLD_ANSWERS || trust.times > 0
     const firstMs = sign === 'long' && isRefuted ? TRUSTED.ms : slowTrialMs
     const msMax = sign === 'long' ? TRUSTED.msMax : slowTrialMsMax
@@ -277,7 +319,10 @@ export class CopyHealth {
   }
 }
 
-/** Counts an answer of another copy. Returns whether the statement is often as slow there. */
+/**
+ * Counts a run of the statement at a different copy. Returns whether the statement is often about
+ * as slow at other copies, which suggests that its parameter values are the cause.
+ */
 function varies(known: Compared, { aloneMs }: Answered): boolean {
   known.answers = (known.answers ?? 0) + 1
   known.slowAnswers = (known.slowAnswers ?? 0) + Number(aloneMs >= VARIES.timeRatio * known.hereMs)

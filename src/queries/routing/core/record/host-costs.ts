@@ -1,27 +1,38 @@
 /**
- * Measures the CPU time that a read costs this host: in the node if the read is forwarded, and at
- * the local server if it stays. Both figures come from the load reading of each second.
+ * Measures the CPU time that a read costs this host: in the node's process if the read is forwarded
+ * to a peer, and in the local database server if it runs here. Both costs are derived from the CPU
+ * usage, which is sampled once a second.
  *
- * **Forwarding** costs the node's CPU time in a second, divided by the reads of that second. Other
- * work, such as compiling code, only adds to that figure, so the lowest recent one counts.
+ * **Forwarding** costs the node's CPU time in one second, divided by the reads of that second.
+ * Other work, such as compiling code, can only raise that value, so the lowest recent value is
+ * used.
  *
- * **Answering** costs a part of the time that the read has taken. The rest is spent waiting, which
- * in a flood is most of the time. All local reads together cannot have cost more than the CPU time
- * that the host has used outside the node, and their times are scaled down to that.
+ * **Running locally** costs only a part of the read's duration. The rest is waiting, which is most
+ * of the duration under heavy load. All local reads together cannot have cost more than the CPU
+ * time that the host has used outside the node, so their durations are scaled down to that total.
  */
 
-/** The cost until the node has measured its own. A small virtual machine needs about this much. */
+/** The assumed CPU time to forward a read, until it is measured. Typical of a small VM. */
 export const FIRST_FORWARD_MS = 0.3
-/** With fewer reads in a second, other work would make up most of a figure. */
+/**
+ * The reads in one second that are needed to measure their CPU cost. With fewer reads, other work
+ * would dominate the CPU usage.
+ */
 const READS_MIN = 200
 /** The cost of forwarding rises once this many seconds in a row have been more expensive. */
 const SECONDS = 10
-/** A high cost keeps reads local, so that no new figure would ever correct it. */
+/**
+ * The measured cost of forwarding is reset after this time without a new measurement. Otherwise a
+ * high cost would keep all reads local, and would never be measured again.
+ */
 const HOLDS_MS = 120_000
 const STATEMENTS_MAX = 2_048
-/** Waking an idle server and then the node takes about this multiple of the cost of forwarding. */
+/**
+ * The duration of a lone local read includes waking the idle server and then the node. That takes
+ * about this multiple of the CPU time needed to forward a read.
+ */
 const WAKING_RATIO = 2
-/** From this CPU use on, the node itself waits for a core. */
+/** At or above this CPU usage of the host, the node's own thread has to wait for a core. */
 export const STARVED_CPU_PERCENT = 80
 
 export interface CpuReading {
@@ -34,7 +45,7 @@ export interface CpuReading {
 
 /** A statement whose cost is measured. */
 export interface Costed {
-  /** Takes the mean cost of its runs in the last second. */
+  /** Receives the mean CPU time of the statement's `runs` local runs in the last second. */
   handleMeasured(nowMs: number, costMs: number, runs: number): void
 }
 
@@ -46,7 +57,10 @@ export class HostCosts {
   #second = { forwarded: 0, local: 0, localMs: 0 }
   /** The local runs of this second, by statement. */
   readonly #runs = new Map<Costed, { ms: number; count: number }>()
-  /** Whether the last second has shown the costs, which no single read can then improve on. */
+  /**
+   * Whether the last second's CPU usage gave the costs of local reads. If so, the duration of a
+   * single read is not used as its cost, since that is less accurate.
+   */
   #isMeasuring = false
 
   handleForwarded(): void {
@@ -54,12 +68,13 @@ export class HostCosts {
   }
 
   /**
-   * Counts a local read. Returns its cost if its own time shows that; otherwise undefined.
-   * @param ms the time of the read, multiplied by its share of the cores
-   * @param isUndisturbed whether it has run alone, on a host with CPU to spare
+   * Counts a read at the local copy. Returns its CPU cost if that can be derived from its duration
+   * alone; otherwise undefined.
+   * @param ms the duration of the read, multiplied by the share of a core that it had
+   * @param isUndisturbed whether the read ran alone, on a host with CPU to spare
    */
   handleLocal(statement: Costed, ms: number, isUndisturbed: boolean): number | undefined {
-    // Without load readings, the time is all that is known.
+    // Before the first sample of CPU usage, take the read's duration as its cost.
     if (this.#readAtMs === null) return ms
     this.#second.local++
     this.#second.localMs += ms
@@ -89,7 +104,8 @@ export class HostCosts {
 
     const othersMs = Math.max(0, (elapsedMs * cores * cpuPercent) / 100 - nodeMs)
     const isFilledByOthers = cpuPercent >= STARVED_CPU_PERCENT && othersMs > nodeMs
-    // While most reads leave, the few local ones mostly wait for the node.
+    // Do not measure while most reads are forwarded: the durations of the few local reads then
+    // consist mostly of waiting for the node.
     this.#isMeasuring = local > forwarded && (local >= READS_MIN || isFilledByOthers)
     const cpuRatio = othersMs < localMs ? othersMs / localMs : 1
     if (this.#isMeasuring)

@@ -1,27 +1,38 @@
-/** Fits a line to the times of recent answers, against the statements that ran beside each. */
+/**
+ * Fits a line to recent reads at a copy: response time against the number of concurrent statements.
+ */
 
-/** Both figures are multiples of a statement's usual time. */
+/** How fast a copy answers reads. Both fields are multiples of a statement's usual time. */
 export interface Pace {
-  /** The time without other statements of this node. It shows a slow host and foreign load. */
+  /**
+   * The time of a read while this node runs nothing else at the copy. It is higher on a slow host,
+   * and under load from other clients.
+   */
   readonly alone: number
-  /** The time that each of them adds: near 0 with free cores, and near `alone` with one core. */
+  /**
+   * The time that each concurrent statement of this node adds to a read: near 0 if the copy has
+   * free cores, and near `alone` if it has one core.
+   */
   readonly perStatement: number
 }
 
-/** Fewer answers say nothing about their scatter. */
+/** The minimum number of measured reads for a fit. Fewer give no usable variance. */
 const ANSWERS_MIN = 3
-/** With this many answers, a mean is within an eighth of their scatter. */
+/** Caps the sample count. At 64, the mean's standard error is 1/8 of the standard deviation. */
 const ANSWERS_MAX = 64
-/** In standard errors. A slope that is too flat sends a whole burst to one copy. */
+/**
+ * The fitted slope (time per concurrent statement) is raised by this many standard errors. An
+ * underestimated slope would send a whole burst of reads to one copy.
+ */
 const SLOPE_MARGIN = 2
 
-/** A mean whose samples fade with an age, which counts half-lives. */
+/** A mean in which old samples lose weight exponentially. `age` is a clock in half-lives. */
 export class FadingMean {
   mean = 0
   #samples = 0
   #age = 0
 
-  /** Returns the sample's share of the new mean. */
+  /** Adds a sample, and returns its weight (0–1) in the new mean. */
   add(age: number, sample: number, samplesMax = Infinity): number {
     this.#samples = Math.min(samplesMax, this.samplesAt(age) + 1)
     this.#age = age
@@ -56,8 +67,9 @@ export class PaceFit {
   }
 
   /**
-   * Returns the fitted line, moved within its standard error: its height towards `expected`, and
-   * its slope towards that of a full copy, where the time grows in step with the statements.
+   * Returns the copy's speed from the fitted line, adjusted for uncertainty. The mean time moves
+   * towards `expected` by at most one standard error. The slope is raised towards that of a
+   * saturated copy, where the time is proportional to the number of concurrent statements.
    */
   pace(age: number, expected: Pace): Pace {
     const answers = this.#time.samplesAt(age)
@@ -68,7 +80,8 @@ export class PaceFit {
     const spread = Math.sqrt(this.#othersVariance)
     const fitted =
       spread > 0 ? (this.#covariance / spread + SLOPE_MARGIN * error) / spread : Infinity
-    // A copy that has only had one statement at a time must get a second, to show its slope.
+    // If the copy has rarely run statements concurrently, its slope is unknown. Assume the expected
+    // slope, so that the copy gets concurrent statements and its real slope can be measured.
     const steepest = this.#others * answers < ANSWERS_MIN ? expected.perStatement : fitted
     const perStatement = clamp(steepest, 0, time / (this.#others + 1))
     return { alone: time - perStatement * this.#others, perStatement }

@@ -9,10 +9,14 @@
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import { PaceFit, type Pace } from './pace-fit.ts'
 
-/** A copy's first answers pay for connections and empty caches, and do not count. */
+/**
+ * The number of first reads at a copy that do not count towards its speed, because they include
+ * opening connections and filling caches.
+ */
 export const COLD_ANSWERS = 2
 /**
- * A copy that is passed over is measured again after some half-lives: by under 1 % of the reads.
+ * Measurements lose half their weight after this many reads, and also after this time. So a copy
+ * that was avoided as slow is tried again after a few half-lives, by under 1 % of the reads.
  */
 const HALF_LIFE = { reads: 256, ms: 30_000 }
 /** Without any measurement, a copy is taken to run one statement at a time. */
@@ -24,23 +28,25 @@ export class Paces {
   readonly #all = new PaceFit()
   #reads = 0
 
-  /** The half-lives that have passed. */
+  /**
+   * Returns the clock by which measurements fade, in half-lives. Reads and time both advance it.
+   */
   ageAt(nowMs: number): number {
     return this.#reads / HALF_LIFE.reads + nowMs / HALF_LIFE.ms
   }
 
-  /** Returns the average pace for a copy without recent answers of its own. */
+  /** Returns a copy's speed, or the average of all copies if it has answered few reads recently. */
   at(age: number, peerId: string): Pace {
     const average = this.#all.pace(age, ONE_AT_A_TIME)
     return this.#copies.get(peerId)?.fit.pace(age, average) ?? average
   }
 
-  /** Whether a copy's pace rests on recent answers of its own. */
+  /** Whether a copy has recently answered enough reads for its own speed to be known. */
   isKnown(age: number, peerId: string): boolean {
     return this.#copies.get(peerId)?.fit.isKnown(age) === true
   }
 
-  /** Counts an answer of a copy. Returns whether it is one of the copy's first. */
+  /** Counts a read that a copy answered. Returns true for the copy's first reads (cold caches). */
   handleAnswer(peerId: string): boolean {
     let copy = this.#copies.get(peerId)
     if (copy === undefined) this.#copies.set(peerId, (copy = { fit: new PaceFit(), answers: 0 }))
@@ -48,13 +54,16 @@ export class Paces {
     return copy.answers++ < COLD_ANSWERS
   }
 
-  /** `time` is a multiple of the statement's usual time. */
+  /**
+   * Records a read that ran concurrently with `others` statements. `time` is its duration as a
+   * multiple of the statement's usual time.
+   */
   add(age: number, peerId: string, others: number, time: number): void {
     this.#copies.get(peerId)?.fit.add(age, others, time)
     this.#all.add(age, others, time)
   }
 
-  /** A copy that has recovered counts as average again. */
+  /** Drops a copy's measurements, so that a copy that has recovered counts as average again. */
   forget(peerId: string): void {
     this.#copies.delete(peerId)
   }

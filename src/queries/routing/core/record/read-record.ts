@@ -1,13 +1,13 @@
 /**
- * The record of the reads of one database by this node's clients. The outcome of each read is
- * recorded here once, and all that routing knows about times is derived from it:
+ * The history of the reads that this node's clients have run on one database. The outcome of each
+ * read is recorded here once, and routing derives all its timing knowledge from that:
  *
  * - the usual time of a statement, and whether it is too cheap to forward (statement-times.ts);
  * - how quickly each copy answers (paces.ts);
  * - which copies are slow or sick (suspicion.ts, copy-health.ts);
- * - when a read is overdue.
+ * - when a read is overdue, which means that it has waited long enough to be retried elsewhere.
  *
- * Only healthy copies teach the usual times, or these would drift up with a sick one.
+ * Reads at suspected or sick copies do not update the usual times, because they would inflate them.
  */
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import type { Trouble } from '../../../../databases/copies/core/trouble.ts'
@@ -22,25 +22,31 @@ import { Suspicion, type Sign } from './suspicion.ts'
  */
 const SURPRISE_MAX = 10
 /**
- * A read is overdue after ten times its usual time and twice its longest, but not within a hiccup.
- * At a copy that has had trouble, the node is less patient.
+ * A read is overdue, and may be retried at a different copy, once it has taken `usualRatio` times
+ * its usual time, `longestRatio` times its longest recent time, and at least `ms`. At a copy that
+ * is sick or recovering for a reason other than slowness, the minimum is only `ifUnwellMs`.
  */
 export const OVERDUE = { usualRatio: 10, longestRatio: 2, ms: 500, ifUnwellMs: 100 } as const
-/** A healthy copy loses at most one overdue read in this time, so that a flood does not grow. */
+/**
+ * At most one overdue read is moved away from a healthy copy in this time, so that retries do not
+ * add to an overload.
+ */
 const DEPARTURE_PAUSE_MS = 250
 const FAILS_EVERYWHERE_MS = 60_000
 const COPIES_MAX = 1_024
 
 export interface AnsweredRead {
   readonly peerId: string
-  /** Equal for statements that differ only in their values. */
+  /**
+   * The statement without its literal values. Statements with the same outline share statistics.
+   */
   readonly outline: string
   /** The time of the read without its round trip. */
   readonly workMs: number
   readonly distanceMs: number
-  /** This node's statements that ran at the copy, including this one. */
+  /** The number of this node's statements that were running at the copy, including this one. */
   readonly running: number
-  /** The copy's host has idle cores, so that those statements do not explain a long time. */
+  /** The copy's host has idle cores, so concurrent statements do not explain a slow read. */
   readonly isHostIdle?: boolean
   /** This node's host has no CPU to spare, which adds to the time of a read at any copy. */
   readonly isStarved?: boolean
@@ -48,13 +54,14 @@ export interface AnsweredRead {
   readonly costMs?: number | undefined
 }
 
-/** A read has left a copy without an answer. */
+/** The copy that a read gave up on before it got a result, and the reason. */
 export interface Departure extends Trouble {
   readonly peerId: string
 }
 
 /**
- * Whether a sign may take reads from a copy: load does not explain it, and another could step in.
+ * Whether a copy whose reads look slow may be suspected, so that reads avoid it. That requires that
+ * load does not explain the slowness, and that a different copy could take the reads.
  */
 export type MaySuspect = (peerId: string, sign: Sign) => boolean
 
@@ -98,7 +105,7 @@ export class ReadRecord {
     return { alone: factor * pace.alone, perStatement: factor * pace.perStatement }
   }
 
-  /** Whether reads avoid a copy, or one has just left it. */
+  /** Whether reads currently avoid a copy, or a read gave up on it in the last 500 ms. */
   isInDoubt(nowMs: number, peerId: string): boolean {
     const departedAtMs = this.#copies.get(peerId)?.departedAtMs ?? -Infinity
     return (
@@ -120,9 +127,12 @@ export class ReadRecord {
   }
 
   /**
-   * Returns the wait after which statements are overdue at a copy; Infinity if their time is
-   * unknown. A sick copy keeps no read. Without `outlines`, the wait is for a connection.
-   * @param queue the multiple of their usual time that they would take at another copy
+   * Returns how long statements may wait at a copy before they count as overdue and may be retried
+   * elsewhere. If a statement's usual time is unknown, the result is Infinity, except at a copy
+   * that is sick for a reason other than slowness. With empty `outlines`, the result is the limit
+   * on waiting for a connection.
+   * @param queue the multiple of their usual time that the statements would take at a different
+   * copy
    */
   overdueMs(nowMs: number, peerId: string, outlines: readonly string[], queue = 1): number {
     const health = this.healthOf(nowMs, peerId)
@@ -143,15 +153,18 @@ export class ReadRecord {
   }
 
   /**
-   * Whether the budget lets an overdue read leave a copy now. A read that `hasLeft` another one is
-   * slow everywhere, unless this copy is known to be sick.
+   * Whether an overdue read may move away from a copy now. It always may if the copy is sick.
+   * Otherwise moves are rate-limited, and a read that has moved before (`hasLeft`) stays, because
+   * it is probably slow everywhere.
    */
   mayDepart(nowMs: number, peerId: string, hasLeft: boolean): boolean {
     if (this.healthOf(nowMs, peerId)?.state === 'sick') return true
     return !hasLeft && nowMs >= this.#copyOf(peerId).departedAtMs + DEPARTURE_PAUSE_MS
   }
 
-  /** Whether a statement has lately met this fault at each copy that it has tried. */
+  /**
+   * Whether a statement has recently failed with this error at several copies: retries are futile.
+   */
   failsEverywhere(nowMs: number, outline: string, { code, error = code }: Trouble): boolean {
     const failure = this.statements.get(outline)?.failure
     return failure?.text === error && nowMs < failure.untilMs
@@ -178,7 +191,8 @@ export class ReadRecord {
     const ms = read.isHostIdle === true ? workMs : aloneMs
     const isLate = known?.isKnown === true && !isCold && isFarLonger(ms, usualMs, this.#options)
     health.distanceMs = distanceMs
-    // The reads that have left a suspect are there to be compared, and are no sign themselves.
+    // While a copy is suspected, its reads run at other copies for comparison. They may be slow
+    // statements, so they must not raise a suspicion against those copies.
     const isCompared = this.unwell.size > 0 && this.#hasSuspect(nowMs)
     if (this.unwell.size > 0) {
       const answer = { outline, startedMs: nowMs - workMs, workMs, aloneMs, distanceMs }
@@ -195,12 +209,15 @@ export class ReadRecord {
     const { isStarved = false } = read
     const run = { aloneMs, countedMs, isLate, costMs, isStarved }
     const newUsualMs = this.statements.handleRun(nowMs, age, outline, run)
-    // A new statement has nothing to be compared with.
+    // A statement's first run says nothing about the copy's speed, as there is no usual time yet.
     if (!isCold && usualMs !== Infinity)
       paces.add(age, peerId, running - 1, (countedMs * queue) / newUsualMs)
   }
 
-  /** Returns whether the answer may teach the usual times. */
+  /**
+   * Updates the health of the copies after a read, while some copy is not healthy. Returns whether
+   * the read may update the usual times: false if it ran at a suspected or sick copy.
+   */
   #handleAnswerWhileUnwell(
     nowMs: number,
     peerId: string,
@@ -215,7 +232,8 @@ export class ReadRecord {
       return true
     }
     own.handleAnswer(nowMs, answer, usualMs)
-    // A pace that the trial belies would keep reads away from the copy that has recovered.
+    // If the copy has recovered and this read was faster than its recorded speed predicts, drop the
+    // old measurements. They would keep reads away from the copy.
     const { alone } = this.#paces.at(this.#paces.ageAt(nowMs), peerId)
     const hasRecovered = own.state !== 'sick' && own.state !== 'suspected'
     if (hasRecovered && answer.aloneMs < alone * usualMs) this.#paces.forget(peerId)
@@ -243,15 +261,19 @@ export class ReadRecord {
     return [...this.unwell.keys()].some((id) => this.healthOf(nowMs, id)?.state === 'suspected')
   }
 
-  /** One copy is suspected at a time, so that the others can be compared with it. */
+  /**
+   * Whether a sign of slowness may make the copy suspected now. Only one copy is suspected at a
+   * time, so that the other copies are available for comparison.
+   */
   #heeds(nowMs: number, peerId: string, sign: Sign): boolean {
     if (this.#hasSuspect(nowMs)) return false
     return this.#copyOf(peerId).health.heeds(nowMs, sign) && this.#maySuspect(peerId, sign)
   }
 
   /**
-   * Statements are overdue. They may be slow for their parameters, so they get twice the time from
-   * now on, until another copy shows otherwise.
+   * Records that statements are overdue at a copy after `ms`. Their parameter values may be the
+   * cause. So unless the copy is sick, later runs may take twice that time before they are overdue,
+   * until a different copy proves to be much faster.
    */
   handleOverdue(nowMs: number, peerId: string, outlines: readonly string[], ms: number): void {
     this.#copyOf(peerId).departedAtMs = nowMs
@@ -259,7 +281,10 @@ export class ReadRecord {
     for (const outline of outlines) this.#bePatient(outline, ms)
   }
 
-  /** A read has left a copy. If that was sick already, its trial has failed. */
+  /**
+   * Records that a read gave up on a copy. If the copy is already sick with the same kind of
+   * trouble, the read counts as a failed trial.
+   */
   handleDeparture(nowMs: number, { peerId, ...trouble }: Departure, outline?: string): void {
     const health = this.healthOf(nowMs, peerId)
     this.#copyOf(peerId).departedAtMs = nowMs
@@ -267,7 +292,10 @@ export class ReadRecord {
       health.blame(nowMs, { ...health.trouble, ...trouble }, outline)
   }
 
-  /** Another copy has answered the very read that had left one, in `elsewhereMs`. */
+  /**
+   * Records that a read which gave up on one copy was answered by a different copy in
+   * `elsewhereMs`. Marks the first copy as sick, unless the read was also slow at the second.
+   */
   handleRescue(nowMs: number, departure: Departure, elsewhereMs: number, outline?: string): void {
     const { peerId, ...trouble } = departure
     const { hereMs } = trouble
@@ -282,7 +310,11 @@ export class ReadRecord {
     this.unwell.set(peerId, health)
   }
 
-  /** A read that cannot leave is overdue, or has met damage. Later reads are compared elsewhere. */
+  /**
+   * Records that a read is overdue or has hit damaged data, but cannot be retried elsewhere. A
+   * healthy copy only becomes suspected, so that later runs at other copies can be compared with
+   * it.
+   */
   handleStuck(nowMs: number, { peerId, ...trouble }: Departure, outline: string): void {
     const { hereMs = Infinity } = trouble
     const state = this.healthOf(nowMs, peerId)?.state

@@ -1,41 +1,61 @@
-/**
- * What healthy copies have shown about each statement of a database: its usual time and its range.
- */
+/** Timing statistics for each statement of a database, learned from its runs at healthy copies. */
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 import { FadingMean } from './pace-fit.ts'
 import { COLD_ANSWERS } from './paces.ts'
 
-/** A move costs a session about a millisecond, which a shorter read cannot make up for. */
+/**
+ * A read below this time counts as short. Moving a session to a different copy costs about 1 ms,
+ * which a short read cannot win back.
+ */
 export const SHORT_READ_MS = 5
-/** Subtracting the round trip leaves no finer resolution than this. */
+/**
+ * Lower limit for a read's execution time. The time is measured by subtracting the network round
+ * trip, which is not accurate enough for smaller values.
+ */
 export const WORK_MS_MIN = 0.1
 
-/** Usual times are the unit of the paces, so they change this many times more slowly. */
+/**
+ * The usual time of a statement fades this many times more slowly than the speed of a copy
+ * (paces.ts). Speeds are multiples of the usual times, so the usual times must be steadier.
+ */
 const USUAL_HALF_LIVES = 4
-/** The longest run of a statement counts half after 256 further runs. */
+/** Shrinks a statement's longest recorded time with each run, so that it halves in 256 runs. */
 const LONGEST_FADE = 2 ** (-1 / 256)
-/** The share of late runs is the mean of about this many. */
+/** A statement's share of unusually slow runs is averaged over about this many runs. */
 const LATE_RUNS = 128
-/** A single run moves the cost of its statement by at most this factor, towards the median. */
+/**
+ * One run changes a statement's estimated CPU cost by at most this factor, so that the estimate
+ * tracks the median.
+ */
 const COST_STEP = 1.1
 const COST_RUNS = { min: 4, max: 32, halfLifeMs: 120_000 } as const
 const COST_MS_MIN = 0.05
-/** A statement that usually takes longer is not kept at an overloaded copy to learn its cost. */
+/**
+ * A statement whose CPU cost is unknown stays at an overloaded local copy, so that the cost can be
+ * measured, only if its usual time is below this.
+ */
 const WORTH_TRYING_MS = 10
-/** The node also relays a read that stays, so a move adds only this part of its cost. */
+/**
+ * The share of the CPU cost of forwarding a read that the node saves if the read runs locally. The
+ * node spends the rest in either case, because it also relays reads to the local server.
+ */
 const ADDED_RATIO = 2 / 3
 /**
- * A starved host adds up to this much to each time that the node measures. If that counted, short
- * reads would pass for long ones, whose more careful routing would starve the node further.
+ * A host that is short of CPU adds up to this much to each time that the node measures. Such delays
+ * do not update a statement's usual time. Otherwise short reads would be taken for long reads,
+ * whose routing costs the node even more CPU.
  */
 const STARVED_MS_MAX = 100
 /** To forward a transaction, the node also forwards its BEGIN and its COMMIT. */
 const MESSAGES_OF_TRANSACTION = 3
-/** A read that takes this long is a report, which may follow in any transaction for 10 minutes. */
+/**
+ * A read that usually takes at least `fromMs` is a "report". For `withinMs` after a report, routing
+ * assumes that any new transaction may run one.
+ */
 const REPORT = { fromMs: 50, withinMs: 600_000 } as const
 const STATEMENTS_MAX = 2_048
 
-/** All times are those without a queue. */
+/** Timing statistics of one statement. All times exclude the wait behind other statements. */
 export class Statement {
   readonly usual = new FadingMean()
   /** The CPU time that a run costs the local server. */
@@ -43,19 +63,28 @@ export class Statement {
   /** Counts the recent runs at the local copy. */
   readonly localRuns = new FadingMean()
   runs = 0
-  /** Its longest recent run. Some statements are slow for certain parameters, at every copy. */
+  /** The longest recent run. Some parameter values make a statement slow at every copy. */
   longestMs = 0
-  /** The share of its runs that took several times as long as usual. */
+  /** The share of the statement's runs that took several times as long as usual. */
   lateRatio = 0
-  /** The fault that it has met at every copy. Until that time, it does not leave for that one. */
+  /**
+   * An error that the statement got at several copies. Until `untilMs`, this error does not cause a
+   * retry at a different copy.
+   */
   failure: { readonly text: string; readonly untilMs: number } | null = null
 
-  /** The first runs pay for plans and empty caches, so they say nothing about later ones. */
+  /**
+   * Whether the statement has run often enough to predict its time. The first runs do not count,
+   * because they include planning and filling caches.
+   */
   get isKnown(): boolean {
     return this.runs > COLD_ANSWERS
   }
 
-  /** Implements `Costed`. A few runs count only as one, since a single stall would distort them. */
+  /**
+   * Records the mean CPU cost of the statement's local runs in the last second. If there were only
+   * a few runs, they count as a single run, because one stall would distort their mean.
+   */
   handleMeasured(nowMs: number, costMs: number, runs: number): void {
     if (runs < COST_RUNS.min) return this.handleLocalRun(nowMs, costMs)
     this.costMs = Math.max(COST_MS_MIN, costMs)
@@ -77,7 +106,7 @@ export interface Run {
   /** `aloneMs`, limited so that a stall distorts no mean. */
   readonly countedMs: number
   readonly isLate: boolean
-  /** Whether this host has had no CPU to spare. */
+  /** Whether this node's host was short of CPU when the run ended. */
   readonly isStarved: boolean
   /** The CPU time that the run has cost the local server; absent if that is not known. */
   readonly costMs: number | undefined
@@ -117,9 +146,12 @@ export class StatementTimes {
   }
 
   /**
-   * Whether a statement costs the local server less than a move would add to the node's work. One
-   * that has never run moves, as an analyst's query should. If it is short, it stays until its cost
-   * is known. A statement such as BEGIN counts as an average read, since any may follow it.
+   * Whether a statement costs the local server less CPU than forwarding it would cost the node.
+   *
+   * - A statement that has never been seen is not cheap, since it may be a heavy ad hoc query.
+   * - A short statement counts as cheap until its cost is measured, which needs local runs.
+   * - A statement that is not a read, such as BEGIN, is judged by the cost of an average read,
+   *   because any read may follow it.
    */
   isCheap(nowMs: number, outline: string, forwardMs: number): boolean {
     const statement = this.#statements.get(outline)
@@ -132,7 +164,7 @@ export class StatementTimes {
       : costMs < worthMs
   }
 
-  /** Takes a statement that is no read. */
+  /** Registers a statement that is not a read, such as BEGIN, without recording a time. */
   handleOther(outline: string): void {
     if (!this.#statements.has(outline)) this.add(outline)
   }
@@ -143,16 +175,16 @@ export class StatementTimes {
     return statement
   }
 
-  /** The usual time of the last report; 0 if there has been none lately. */
+  /** The usual time of the last long read (see `REPORT`); 0 if there has been none recently. */
   reportMs(nowMs: number): number {
     return nowMs - this.#report.atMs < REPORT.withinMs ? this.#report.ms : 0
   }
 
-  /** Returns the statement's usual time. `age` is that of the paces. */
+  /** Records a run, and returns the statement's new usual time. `age` comes from `Paces.ageAt`. */
   handleRun(nowMs: number, age: number, outline: string, run: Run): number {
     const statement = this.#statements.get(outline) ?? this.add(outline)
     const { usual } = statement
-    // A cold run counts only until there is a later one.
+    // The first runs have cold caches, so the next run replaces their time instead of averaging it.
     const isCold = statement.runs++ <= COLD_ANSWERS
     const laterMs = run.countedMs - usual.mean
     if (isCold || !run.isStarved || laterMs < 0 || laterMs > STARVED_MS_MAX)
