@@ -52,7 +52,11 @@ const nodeKeepAliveMs = 600_000
 export interface MeshOptions {
   /** Ed25519 key: the node's identity. */
   readonly privateKey: PrivateKey
-  /** The epoch of this start's datagrams. With it, the node keeps clones of its peers out. */
+  /**
+   * A number that identifies this run of the process; it changes with each restart. Peers compare
+   * runs in the handshake, to refuse a cloned machine that has the identity of a running node.
+   * Without it, this node makes no such check.
+   */
   readonly epoch?: number
   /** The address to listen on: an IP address of this host, or a name that resolves to one. */
   readonly host: string
