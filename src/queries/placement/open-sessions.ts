@@ -24,10 +24,11 @@ type Deps = Pick<RouterDeps, 'self' | 'readTimes' | 'databases' | 'localView' | 
  */
 export const QUEUE_MOVE_MS = 50
 /**
- * A read counts as short if it takes less than this multiple of the CPU time to forward it. For
- * such a read, re-checking the route costs more than a better copy would save.
+ * A read counts as short if it takes less than this multiple of the CPU time to forward it, which
+ * is about 10 ms on a small host. In a surge of such reads, re-checking the route for each read and
+ * moving sessions would use up the CPU that the node needs for forwarding.
  */
-const SHORT_AWAY_RATIO = 5
+const SHORT_AWAY_RATIO = 30
 /**
  * Sessions with short reads that have already left the local copy re-check their route, and move,
  * this many times less often.

@@ -194,6 +194,11 @@ describe('a host that is short of CPU', () => {
     expect(open({ counts: [0, 0], local: { ...replica, strain } }).place()).toBe('a,b')
   })
 
+  it('looks for a shorter queue before a long read at a peer, but not before one of 8 ms', () => {
+    const { leaves } = open({ counts: [9, 0], local: { ...replica, strain } })
+    expect([leaves('a', 8), leaves('a', 200)]).toEqual([false, true])
+  })
+
   it('keeps fewer reads if the node has to wait for the CPU', () => {
     const placed = [0, 5].map((cpuWaitMs) =>
       open({ counts: [3, 3], local: { ...replica, ...hot, cpuWaitMs } }).place(),
