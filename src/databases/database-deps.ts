@@ -20,7 +20,10 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
   readonly self: { readonly peerId: string; readonly name: string }
   /** Whether a drill pins the load of this node. */
   readonly isInDrill?: () => boolean
-  /** Whether this host is really short of CPU, by the thresholds of a database. */
+  /**
+   * Whether this host is really short of CPU: statements queue for its cores, or its CPU usage is
+   * above the database's threshold. A queue shows a surge at once, and the CPU usage after 0.7 s.
+   */
   readonly isStarved?: (database: string) => boolean
   /** The health of a member for queries on a database, over the route that they take. */
   readonly statusOf: (member: Pick<Member, 'state' | 'signed'>, database: string) => PeerStatus

@@ -15,7 +15,7 @@ export type OpenSession = Pick<
   ConnectRequest<unknown>,
   'database' | 'hints' | 'costMs' | 'statements' | 'random'
 >
-type Deps = Pick<RouterDeps, 'self' | 'readTimes' | 'databases' | 'localView' | 'balance' | 'clock'>
+type Deps = Pick<RouterDeps, 'self' | 'databases' | 'localView' | 'balance' | 'clock'>
 
 /**
  * Rate limit for moving sessions to a shorter queue. Among sessions whose reads are shorter than
@@ -23,12 +23,6 @@ type Deps = Pick<RouterDeps, 'self' | 'readTimes' | 'databases' | 'localView' | 
  * and their queues are brief.
  */
 export const QUEUE_MOVE_MS = 50
-/**
- * A read counts as short if it takes less than this multiple of the CPU time to forward it, which
- * is about 10 ms on a small host. In a surge of such reads, re-checking the route for each read and
- * moving sessions would use up the CPU that the node needs for forwarding.
- */
-const SHORT_AWAY_RATIO = 30
 /**
  * Sessions with short reads that have already left the local copy re-check their route, and move,
  * this many times less often.
@@ -85,12 +79,12 @@ export class OpenSessions {
   /**
    * Whether a session with short reads is using a remote copy although a local copy exists. This
    * host is then short of CPU, which makes every peer seem to have a queue. Re-checking the route
-   * for each read would cost as much as forwarding the read.
+   * for each read, and the moves that follow, would use up the CPU that forwarding needs.
    */
   isShortAway({ database, costMs = Infinity }: OpenSession, peerId: string): boolean {
-    const { databases, readTimes, self } = this.#deps
-    const shortMs = SHORT_AWAY_RATIO * (readTimes?.costs.forwardMs ?? 0)
-    return costMs < shortMs && peerId !== self.peerId && databases.get(database).local !== null
+    const { databases, self } = this.#deps
+    const isAway = peerId !== self.peerId && databases.get(database).local !== null
+    return isAway && costMs < QUEUE_MOVE_MS
   }
 
   /** Whether a session should move to a copy with a shorter queue before its next read. */

@@ -34,6 +34,8 @@ const smoothingReadings = 3
  * Delay before the first load report is gossiped, so that the report is based on three readings.
  */
 const firstPublishMs = 2_500
+/** With more running statements than this for each core, the host counts as having a queue. */
+const queuedPerCore = 2
 /** Minimum time since the last load report before a change in query times triggers another. */
 const servicePublishMs = 5_000
 /** Factor by which a database's typical query time must change to trigger an early load report. */
@@ -152,6 +154,11 @@ export class LoadMonitor {
 
   get inFlight(): number {
     return this.#inFlight + this.#relayed
+  }
+
+  /** Whether so many statements run on this host that a new one would wait behind them. */
+  get hasQueue(): boolean {
+    return this.inFlight > queuedPerCore * Math.ceil(this.#cores)
   }
 
   get overloaded(): boolean {

@@ -33,6 +33,19 @@ class Bench {
   }
 }
 
+it.each([
+  [0.45, 2],
+  [4, 8],
+])('a host with %d cores has a queue with more than %d statements', (cores, statements) => {
+  const { monitor } = new Bench()
+  monitor.handleReading(1_000, { ...quiet, cores })
+  monitor.setInFlight(1)
+  monitor.setRelayed(statements - 1)
+  expect(monitor.hasQueue).toBe(false)
+  monitor.setRelayed(statements)
+  expect(monitor.hasQueue).toBe(true)
+})
+
 describe('smoothing', () => {
   it('hides a peak of a single reading', () => {
     const bench = new Bench()
