@@ -21,6 +21,8 @@ expectOnlyWarnings(
   /^Database users is paused/,
   /^The clients that log in to users as "app" run as/,
   /^The server .* does not answer/,
+  // One node lists two servers that are down. Its alerts fire if the later tests take long enough.
+  /^alert fired: (?:The server of users at \S+ is down|users has one copy left)/,
 )
 
 const lines = [

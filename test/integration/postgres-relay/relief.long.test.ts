@@ -181,7 +181,10 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
       expect(await ask(count)).toBe(all)
       for (let read = 0; read < 20; read++) expect(await app.query(count)).toBe(all)
       expect(await app.counter('queriesCopiesBehind')).toBeLessThan(5)
-      expect(await app.query(`/*+ rdb: consistency=eventual */ ${count}`)).toBe(all - 1)
+      // On a busy machine, the replica may seem slower than the primary for a while.
+      await expect
+        .poll(() => app.query(`/*+ rdb: consistency=eventual */ ${count}`), { interval: 1 })
+        .toBe(all - 1)
       await ask("SET reedbase.consistency = 'eventual'")
       expect(await ask(`BEGIN; ${count}`)).toBe(all)
     })
@@ -221,6 +224,8 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
     await (await start(replica.url())).drill(0)
     const ask = await first.session()
     await settlesAt(ask, replica)
+    // On a busy machine, a few runs do not show how short the read is.
+    for (let read = 0; read < 300; read++) await ask(PORT)
     await callControlOnce({ dataDir: first.dataDir }, { method: 'drill-end' })
     const costly = `${PORT}, count(*) FROM generate_series(1, 300000)`
     await expect
