@@ -77,9 +77,10 @@ export class OpenSessions {
   }
 
   /**
-   * Whether a session with short reads is using a remote copy although a local copy exists. This
-   * host is then short of CPU, which makes every peer seem to have a queue. Re-checking the route
-   * for each read, and the moves that follow, would use up the CPU that forwarding needs.
+   * Whether a session with reads shorter than `QUEUE_MOVE_MS` is using a remote copy although a
+   * local copy exists. This host is then usually short of CPU, which makes every peer seem to have
+   * a queue. Re-checking the route for each read, and the moves that follow, would use up the CPU
+   * that forwarding needs.
    */
   isShortAway({ database, costMs = Infinity }: OpenSession, peerId: string): boolean {
     const { databases, self } = this.#deps

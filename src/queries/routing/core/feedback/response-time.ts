@@ -37,7 +37,7 @@ export class ResponseTime {
     return this.#estimateMs === null ? null : this.#estimateMs * this.#share(nowMs)
   }
 
-  /** What refusals and broken queries have added to the estimate since the last answer. */
+  /** The time that refusals and broken queries have added to the estimate since the last answer. */
   penaltyMs(nowMs: number): number {
     if (!this.#hasFailed) return 0
     return Math.max(0, (this.#estimateMs ?? 0) - (this.#answeredMs ?? 0)) * this.#share(nowMs)

@@ -117,7 +117,7 @@ export class StatementTimes {
   readonly #anyRead = new FadingMean()
   readonly #shortRead = new FadingMean()
   #reads = 0
-  /** What an average read costs this host at the local copy. */
+  /** The CPU time that an average read costs this host when it runs at the local copy. */
   #anyCostMs = 0
   #report = { ms: 0, atMs: -Infinity }
 
