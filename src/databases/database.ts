@@ -91,8 +91,8 @@ export class Database {
       ...deps,
       copies: this,
       hasRestarted: () => this.#hasRestarted,
-      isStarved: () =>
-        deps.isStarved?.(name) === true && !this.isOverloadedAt(this.primary?.peerId ?? ''),
+      isStarved: () => deps.isStarved?.(name) === true,
+      isPrimaryOverloaded: () => this.isOverloadedAt(this.primary?.peerId ?? ''),
       askWritten: async () =>
         (await this.questions.position(this.primary?.peerId))?.position ?? null,
       primaryCopy: () => this.questions.primaryCopy(),

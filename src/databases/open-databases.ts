@@ -107,6 +107,8 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     handleReadiness: load.publish,
     handleOffers: () => deps.tunnels.served.recheck(),
   })
+  deps.tunnels.served.whenLevel = (database, history, finish) =>
+    databases.get(database).reads.levelChecks.whenLevel(history, finish)
   const respond = async (from: string, bytes: Uint8Array): Promise<Uint8Array> => {
     const request = decodePositionRequest(bytes)
     if (request === null) return Buffer.of()

@@ -208,6 +208,15 @@ export class Backend {
     return this.link.write(due)
   }
 
+  /** See `ServerLink.writeIfLevel`, which the connection must have. */
+  writeIfLevel(messages: Buffer, history: string): void {
+    const write = this.link?.writeIfLevel
+    assert(write !== undefined && this.reset === null, 'only a peer can check a read')
+    this.#watch()
+    this.#deps.routes.consistency.handleSent()
+    write(messages, history)
+  }
+
   #watch(): void {
     if (this.link !== null) this.#unwatch ??= this.#deps.routes.watchReplica(this.#onSilent)
   }

@@ -73,6 +73,8 @@ export interface Incident {
 export interface ExchangeOwner extends RescueOwner {
   /** Takes the server's bytes during a plain read. Returns false if they are for the translator. */
   handlePlainData(chunk: Buffer): boolean
+  /** The replica's node has given a plain read back. Returns false if it is plain no more. */
+  handlePlainReturn(): boolean
   /** Returns whether the session has left the connection. */
   handleSetback(incident: Incident): boolean
   /** The server has answered everything, and no transaction is open. */
@@ -556,6 +558,15 @@ export class Exchange implements LinkReceiver {
     this.#portal = null
     this.wake()
     return this.translator.handleLost()
+  }
+
+  handleNotLevel(): void {
+    this.routes.consistency.handleNotLevel()
+    if (this.#owner.handlePlainReturn()) return
+    // The translator now expects an answer that will never come, so the connection is of no use.
+    if (this.#owner.handleSetback({ setback: 'trouble' })) return
+    this.backend.link?.release('broken')
+    this.#owner.handleSetback({ setback: 'loss', loss: 'failed' })
   }
 
   handleLost(loss: LinkLoss): void {

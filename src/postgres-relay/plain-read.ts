@@ -8,7 +8,7 @@
  */
 // The global `Buffer` is a getter, which each use would call.
 import { Buffer } from 'node:buffer'
-import type { Permit } from '../databases/copies/gate.ts'
+import { DelegatedPermit, type Permit } from '../databases/copies/permit.ts'
 import { statementAt, textAt } from '../postgres-protocol/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../postgres-protocol/wire/message-splitter.ts'
 import { BackendMessage, FrontendMessage } from '../postgres-protocol/wire/message-types.ts'
@@ -66,7 +66,18 @@ export class PlainRead {
     this.#statement = statement
     this.#kinds = kinds
     this.request = request
-    this.permit = exchange.routes.consistency.permit()
+    this.permit = exchange.routes.consistency.permit() ?? this.#delegate()
+  }
+
+  /**
+   * Returns a permit if the replica's node can check the read. If that node gives the read back
+   * late, the session has to drop its connection, so the connection must hold no state.
+   */
+  #delegate(): Permit | null {
+    const { backend, translator, routes } = this.#exchange
+    if (!backend.isOnStandby || backend.link?.writeIfLevel === undefined) return null
+    const mayHaveState = translator.mayHaveCodeState || translator.mayLeaveState(this.#statement.marks)
+    return mayHaveState ? null : routes.consistency.delegate()
   }
 
   /** Calls back with a permit if the replica has what the read must see. */
@@ -84,7 +95,17 @@ export class PlainRead {
     this.#sentMs = clock.nowMs()
     if (backend.isOnReplica) watch.handleSentToReplica(this.#sentMs)
     if (routes.hasOtherCopies) rescue?.handleSent(this.#sentMs, this.request)
-    this.#exchange.write(this.request.messages)
+    if (this.permit instanceof DelegatedPermit)
+      backend.writeIfLevel(this.request.messages, this.permit.history)
+    else this.#exchange.write(this.request.messages)
+  }
+
+  /** Undoes `send`, after the replica's node has given the read back. */
+  handleNotLevel(): void {
+    const { translator, backend, rescue } = this.#exchange
+    translator.handlePlainAnswer(undefined, this.#statement)
+    if (rescue !== null) rescue.sinceMs = null
+    backend.handleHeard()
   }
 
   /** Passes the chunk on if it is the whole answer, with nothing but rows. Returns whether so. */

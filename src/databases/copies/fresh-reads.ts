@@ -11,6 +11,7 @@ import { ClientRecord } from './client-record.ts'
 import type { Copy } from './copy.ts'
 import { Gate, type StandingDemand } from './gate.ts'
 import { LagWaits } from './lag-waits.ts'
+import { LevelChecks } from './level-checks.ts'
 import { LevelPeers } from './level-peers.ts'
 import { ReadPositions, type ReadPositionsDeps } from './read-positions.ts'
 import { ReplicaProgress } from './replica-progress.ts'
@@ -38,8 +39,9 @@ export interface FreshReadsDeps extends ReadPositionsDeps {
   readonly hasRestarted?: () => boolean
   /** The current primary or, if no primary answers, the last copy that answered as the primary. */
   readonly primaryCopy?: () => Copy | null
-  /** Whether this host is short of CPU, and the primary's is not. */
+  /** Whether this host is short of CPU. */
   readonly isStarved?: () => boolean
+  readonly isPrimaryOverloaded?: () => boolean
   /** Asks the primary how far it has written its log. Never rejects. */
   readonly askWritten?: () => Promise<string | null>
   readonly nearestReplica?: () => Copy | null
@@ -58,6 +60,7 @@ export class FreshReads {
   readonly gate: Gate
   readonly standbys: SynchronousStandbys
   readonly receipts: WriteReceipts
+  readonly levelChecks: LevelChecks
   readonly #seen: SeenStates
   readonly #lagWaits: LagWaits
   readonly #levelPeers: LevelPeers
@@ -106,6 +109,12 @@ export class FreshReads {
     })
     const askWritten = deps.askWritten ?? (() => Promise.resolve(null))
     this.#levelPeers = new LevelPeers({ askWritten, askShown: positionAt, clock })
+    this.levelChecks = new LevelChecks({
+      ...deps,
+      askWritten,
+      askCommitted: () => this.positions.sample(),
+      reachesHere: async (position) => (await deps.local()?.reaches(position)) === true,
+    })
     this.#seen = new SeenStates({
       ask: async (peerId, position) => (await ask(peerId, position)) === true,
       positionAt,
@@ -209,7 +218,24 @@ export class FreshReads {
    */
   get starvedWaitMs(): number {
     const { waitMs } = this.#levelPeers
-    return waitMs > 0 && this.#deps.isStarved?.() === true ? waitMs : 0
+    return waitMs > 0 && this.#isStarvedAlone ? waitMs : 0
+  }
+
+  /** Whether this host is short of CPU, and the primary's is not. */
+  get #isStarvedAlone(): boolean {
+    return this.#deps.isStarved?.() === true && this.#deps.isPrimaryOverloaded?.() !== true
+  }
+
+  /**
+   * Whether the node at `peerId` may check the freshness of a read that is forwarded to it. See
+   * level-checks.ts. That check asks the primary, so the primary must be near. An overloaded
+   * primary is spared, unless this host is short of CPU too.
+   */
+  mayDelegate(peerId: string, level: ReadLevel): boolean {
+    if (!this.#leavesLocalReplica(peerId, level) || this.positions.isPrimaryFar) return false
+    const { isPrimaryOverloaded, isStarved } = this.#deps
+    if (isPrimaryOverloaded?.() === true && isStarved?.() !== true) return false
+    return !this.isLagging(peerId) && this.levelChecks.mayDelegate(peerId)
   }
 
   /**
@@ -217,7 +243,7 @@ export class FreshReads {
    * replica. The local replica answers slowly while this host is short of CPU.
    */
   #sparesLocal(peerId: string, level: ReadLevel): boolean {
-    if (this.#deps.isStarved?.() !== true) return false
+    if (!this.#isStarvedAlone) return false
     return this.#leavesLocalReplica(peerId, level) && !this.positions.isPrimaryFar
   }
 

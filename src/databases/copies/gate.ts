@@ -12,7 +12,7 @@ import { isSameTimeline } from '../../query-protocol/core/position.ts'
 import { CopyAges } from './copy-ages.ts'
 import type { Copy } from './copy.ts'
 import { permitAtPrimary } from './exemptions.ts'
-import { Permit, type Demand } from './permit.ts'
+import { DelegatedPermit, Permit, type Demand } from './permit.ts'
 import type { ReadPositions } from './read-positions.ts'
 import type { ReplicaProgress } from './replica-progress.ts'
 import type { SilentReplicas } from './silent-replicas.ts'
@@ -42,6 +42,8 @@ export interface CopyPositions {
   readonly positions: Pick<ReadPositions, 'isSuperseded'>
   readonly progress: Pick<ReplicaProgress, 'hasReached'>
   readonly silence: SilentReplicas
+  readonly history: string
+  mayDelegate(peerId: string, level: ReadLevel): boolean
   asksPrimary(peerId: string, level: ReadLevel): boolean
   knownRequiredAt(peerId: string, level: ReadLevel): string | null
   requiredAt(peerId: string, level: ReadLevel): Promise<string | null>
@@ -95,6 +97,16 @@ export class Gate {
     const required = asksPrimary === true ? null : this.#reads.knownRequiredAt(peerId, level)
     if (required === null || !this.#reads.progress.hasReached(peerId, required)) return null
     return this.#ifRestIsKnown(demand, required, last)
+  }
+
+  /**
+   * Returns a permit for a read that the peer holds back until its replica is level with the
+   * primary (level-checks.ts). Null if this node has to check the read itself.
+   */
+  toDelegate({ peerId, level, maxStalenessMs, after }: Demand): DelegatedPermit | null {
+    const { history } = this.#reads
+    if (after !== '' || maxStalenessMs !== null || history === '') return null
+    return this.#reads.mayDelegate(peerId, level) ? new DelegatedPermit(peerId, history) : null
   }
 
   /**

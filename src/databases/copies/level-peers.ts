@@ -15,7 +15,7 @@ import { isAtOrBefore, laterPosition } from '../../query-protocol/core/position.
  * Timeout for the WAL position of the primary or of a peer. After a timeout, the caller falls back
  * to asking the local server.
  */
-const ANSWER_MS = 50
+const ANSWER_MS = 250
 const TRY_AGAIN_MS = 500
 /**
  * The mean wait for WAL positions is averaged over about `reads` reads. It expires after `holdsMs`,

@@ -19,8 +19,9 @@ export interface Demand {
  * - `reads-nothing`: the statement is on the short list of those that show no data.
  * - `same-snapshot`: its transaction reads one snapshot, which was taken with a permit.
  * - `forwarded`: the node at which it entered had the permit, and has sent the position along.
+ * - `delegated`: the peer checks its copy before the statement runs. See `DelegatedPermit`.
  */
-export type Exemption = 'primary' | 'reads-nothing' | 'same-snapshot' | 'forwarded'
+export type Exemption = 'primary' | 'reads-nothing' | 'same-snapshot' | 'forwarded' | 'delegated'
 
 /** The facts on which the gate has given a permit. */
 interface Checks {
@@ -64,5 +65,16 @@ export class Permit {
     return (
       demand.level === level && demand.maxStalenessMs === maxStalenessMs && demand.after === after
     )
+  }
+}
+
+/** Lets a read go to a peer, but only through `ServerLink.writeIfLevel`, so that the peer checks it. */
+export class DelegatedPermit extends Permit {
+  /** The `SYSTEM/TIMELINE` of the primary with which the peer's replica must be level. */
+  readonly history: string
+
+  constructor(peerId: string, history: string) {
+    super(peerId, 'delegated')
+    this.history = history
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { PostgresEngine } from '../../engines/postgres/engine-options.ts'
 import { guardedReceiver } from '../../engines/postgres/links/guarded-receiver.ts'
-import { background, reportUnexpected } from '../../base/background.ts'
+import { background, guarded, reportUnexpected } from '../../base/background.ts'
 import type {
   LinkLoss,
   LinkReceiver,
@@ -16,6 +16,7 @@ import type { ByteStream } from '../../base/streams/streams.ts'
 import { closeWithFarSide } from '../../base/streams/stream-lifetime.ts'
 import {
   failureFrame,
+  readIfLevel,
   readTake,
   serverFrame,
   type TakeBody,
@@ -28,9 +29,17 @@ import {
 import { reset, resetIfUsed } from '../../engines/postgres/links/link-query.ts'
 import { endsWithReady } from '../../postgres-protocol/wire/message-fields.ts'
 
+/** See `LevelChecks.whenLevel`. */
+export type WhenLevel = (
+  database: string,
+  history: string,
+  finish: (isLevel: boolean) => void,
+) => void
+
 export interface ServedTunnelDeps {
   /** Finds the engine, unless the peer may not use it. @throws MeshError */
   readonly engineFor: (take: TakeBody) => PostgresEngine
+  readonly whenLevel: WhenLevel
   readonly isReadOnlyPeer: () => boolean
   readonly clock: Clock
   /** Called when the session has returned its connection, or lost it. */
@@ -51,6 +60,8 @@ export class ServedTunnel implements TunnelHandler {
   #isQuiet = true
   /** Whether another session waits for the connection. */
   #isWanted = false
+  /** Set while a read waits for the check of the replica. `cancels` have come meanwhile. */
+  #held: { cancels: number } | null = null
 
   constructor(stream: ByteStream, deps: ServedTunnelDeps) {
     this.#deps = deps
@@ -86,20 +97,51 @@ export class ServedTunnel implements TunnelHandler {
   handleData(bytes: Buffer): void {
     // Drop messages that the session sent before it learned of a loss.
     if (this.#taken === null) return
+    if (this.#held !== null) return this.#refuse('data must not overtake a read that is held back')
     this.#isQuiet = false
     if (this.#link?.write(bytes) === false) this.#stream.pause()
+  }
+
+  /** Holds a read back until the local replica is known to be level with the primary. */
+  #handleIfLevel(body: Buffer, taken: TakeBody): void {
+    const read = readIfLevel(body)
+    if (read === null || this.#held !== null) return this.#refuse('no valid read')
+    const held = (this.#held = { cancels: 0 })
+    this.#isQuiet = false
+    const finish = (isLevel: boolean): void => {
+      if (this.#held !== held) return
+      this.#held = null
+      if (isLevel) this.handleData(read.messages)
+      else {
+        this.#isQuiet = true
+        this.#stream.send(tunnelFrame(TunnelKind.notLevel))
+      }
+      for (; held.cancels > 0; held.cancels--) this.#handleCancel(taken)
+    }
+    this.#deps.whenLevel(taken.database, read.history, guarded(finish, this.#fail))
+  }
+
+  /** The server would ignore a cancel request that came before its read. */
+  #handleCancel(taken: TakeBody): void {
+    if (this.#held === null) background(this.#cancel(taken), this.#fail)
+    else this.#held.cancels++
+  }
+
+  #refuse(reason: string): void {
+    this.#stream.abort(new MeshError('ERR_PROTOCOL', reason))
   }
 
   handleControl(kind: number, body: Buffer): void {
     if (kind === TunnelKind.take) {
       const take = readTake(body)
-      if (take === null) this.#stream.abort(new MeshError('ERR_PROTOCOL', 'no valid request'))
+      if (take === null) this.#refuse('no valid request')
       else this.#inTurn(() => this.#take(take))
     } else if (kind === TunnelKind.release) {
       this.#free()
       this.#inTurn(() => this.#giveBack())
-    } else if (kind === TunnelKind.cancel && this.#taken !== null)
-      background(this.#cancel(this.#taken), this.#fail)
+    } else if (kind === TunnelKind.ifLevel && this.#taken !== null)
+      this.#handleIfLevel(body, this.#taken)
+    else if (kind === TunnelKind.cancel && this.#taken !== null) this.#handleCancel(this.#taken)
     else if (kind === TunnelKind.pin && this.#taken !== null) {
       if (body[0] === 1) this.#link?.pin()
       else this.#link?.unpin()
@@ -161,16 +203,13 @@ export class ServedTunnel implements TunnelHandler {
 
   #free(): void {
     if (this.#taken === null) return
-    this.#taken = null
+    this.#taken = this.#held = null
     this.#deps.handleFree()
   }
 
   async #take(take: TakeBody): Promise<void> {
     if (this.#closed.signal.aborted) return
-    if (this.#link !== null) {
-      this.#stream.abort(new MeshError('ERR_PROTOCOL', 'the stream has a connection already'))
-      return
-    }
+    if (this.#link !== null) return this.#refuse('the stream has a connection already')
     try {
       const engine = this.#deps.engineFor(take)
       this.#isWanted = false
@@ -196,6 +235,7 @@ export class ServedTunnel implements TunnelHandler {
           ...(link.state.allowsLongReads && { allowsLongReads: true }),
           ...(link.state.database !== null && { database: link.state.database }),
           confirmsCancel: true,
+          checksLevel: true,
           mayPin: link.mayPin(),
           isForSession: link.isForSession,
           ...(take.role !== undefined && { user: take.role.user, isPooled: true }),

@@ -9,7 +9,7 @@ import type { PostgresEngine } from '../../engines/postgres/engine-options.ts'
 import { unlessList } from '../../engines/postgres/server-list.ts'
 import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
 import type { TakeBody } from './tunnel-frames.ts'
-import { ServedTunnel } from './served-tunnel.ts'
+import { ServedTunnel, type WhenLevel } from './served-tunnel.ts'
 import { TUNNELS_MAX } from './tunnels.ts'
 
 /** Limit for the tunnels of one peer, which may have two connections while keys change. */
@@ -29,6 +29,8 @@ export class ServedTunnels {
   readonly #open = new Map<ServedTunnel, ByteStream>()
   #isDraining = false
   #whenFree: (() => void) | null = null
+  /** Checks a replica for the reads of peers. The owners of the databases set this. */
+  whenLevel: WhenLevel = (_database, _history, finish) => finish(false)
 
   constructor(deps: ServedTunnelsDeps) {
     this.#deps = deps
@@ -56,6 +58,7 @@ export class ServedTunnels {
     const tunnel: ServedTunnel = new ServedTunnel(stream, {
       clock: this.#deps.clock,
       engineFor: (take) => this.#engineFor(take, stream),
+      whenLevel: (database, history, finish) => this.whenLevel(database, history, finish),
       isReadOnlyPeer: () =>
         this.#deps.permissions.isReadOnly({ remote: stream.remote, visited: [] }),
       handleFree: () => {

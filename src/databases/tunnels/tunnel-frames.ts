@@ -41,6 +41,10 @@ export const TunnelKind = {
   server: 9,
   /** The server reports that PostgreSQL has a `cancel`. Nodes up to version 0.8 do not send it. */
   cancelled: 10,
+  /** The session sends a read that may run only if the replica is level with the primary. */
+  ifLevel: 11,
+  /** The server has dropped that read. */
+  notLevel: 12,
 } as const
 
 export interface TakeBody {
@@ -78,6 +82,8 @@ export interface TakenBody {
   readonly database?: DatabaseIdentity
   /** Whether the peer answers each `cancel` with `cancelled`. */
   readonly confirmsCancel?: boolean
+  /** Whether the peer understands `ifLevel`. */
+  readonly checksLevel?: boolean
 }
 
 /** The facts about a server that may change while a session has its connection. */
@@ -152,11 +158,33 @@ export function readTaken(body: Buffer): TakenBody {
     ...(isDirect === true && { isDirect }),
     ...(allowsLongReads === true && { allowsLongReads }),
     ...(confirmsCancel === true && { confirmsCancel }),
+    ...(flags['checksLevel'] === true && { checksLevel: true }),
     ...(typeof name === 'string' && typeof oid === 'string' && { database: { name, oid } }),
     reported: new Map(
       entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
     ),
   }
+}
+
+/** The body is the primary's `SYSTEM/TIMELINE`, a zero byte, and the messages of the read. */
+export function ifLevelFrame(messages: Buffer, history: string): Buffer {
+  const messagesAt = HEAD_BYTES + history.length + 1
+  const frame = Buffer.allocUnsafe(messagesAt + messages.length)
+  frame[0] = TunnelKind.ifLevel
+  frame.writeUInt32BE(frame.length - HEAD_BYTES, 1)
+  frame.write(history, HEAD_BYTES, 'latin1')
+  frame[messagesAt - 1] = 0
+  frame.set(messages, messagesAt)
+  return frame
+}
+
+/** Returns a copy of the messages, which outlasts the frame. Null for a malformed body. */
+export function readIfLevel(
+  body: Buffer,
+): { readonly messages: Buffer; readonly history: string } | null {
+  const end = body.indexOf(0)
+  if (end <= 0 || end === body.length - 1) return null
+  return { messages: Buffer.from(body.subarray(end + 1)), history: body.toString('latin1', 0, end) }
 }
 
 export function serverFrame({ allowsLongReads }: ServerBody): Buffer {

@@ -8,7 +8,7 @@ import type {
   LinkState,
   ServerLink,
 } from '../../engines/postgres/links/server-link.ts'
-import { tunnelFrame, TunnelKind, type TakenBody } from './tunnel-frames.ts'
+import { ifLevelFrame, tunnelFrame, TunnelKind, type TakenBody } from './tunnel-frames.ts'
 import type { TunnelSlot } from './tunnel-slots.ts'
 import type { TunnelStream } from './tunnel-streams.ts'
 
@@ -79,6 +79,17 @@ export class TunnelLink implements ServerLink {
     // The stream may serve another session by now.
     if (this.#isOver) return true
     return this.#cancels?.isClosed === true ? this.#cancels.hold(messages) : this.#send(messages)
+  }
+
+  /** Absent while a cancel request holds back all writes. */
+  get writeIfLevel(): ServerLink['writeIfLevel'] {
+    const isOpen = this.#deps.taken.checksLevel === true && this.#cancels?.isClosed !== true
+    return isOpen ? this.#sendIfLevel : undefined
+  }
+
+  /** The one short read cannot fill the stream, so the session need not wait for a drain. */
+  readonly #sendIfLevel = (messages: Buffer, history: string): void => {
+    if (!this.#isOver) this.#deps.stream.send(ifLevelFrame(messages, history))
   }
 
   #send(messages: Buffer): boolean {

@@ -15,6 +15,7 @@ import {
   type Permit,
   type StandingDemand,
 } from '../../databases/copies/gate.ts'
+import type { DelegatedPermit } from '../../databases/copies/permit.ts'
 import type { Database } from '../../databases/database.ts'
 import { positionIn } from '../../engines/postgres/server-positions.ts'
 import type { StatementKind } from '../../engines/postgres/statements/statement-kinds.ts'
@@ -148,6 +149,18 @@ export class SessionConsistency {
     return demand && place.owner.reads.gate.atOnce(demand, this.#permit)
   }
 
+  /** Returns a permit for a read that the session's replica checks itself; otherwise null. */
+  delegate(): DelegatedPermit | null {
+    const place = this.#place
+    const demand = this.#knownDemand(place)
+    return demand && place.owner.reads.gate.toDelegate(demand)
+  }
+
+  /** The node of the session's replica has given a read back unchecked. */
+  handleNotLevel(): void {
+    this.#place.owner.reads.levelChecks.handleRefused(this.#server.peerId)
+  }
+
   /** Calls back with a permit if the replica has what a read must see, or gets it in a moment. */
   confirm(finish: (permit: Permit | null) => void): void {
     const place = this.#place
@@ -271,10 +284,10 @@ export class SessionConsistency {
     const { current, notify } = this.#deps
     this.#batches++
     if (isPrimary && this.#mayWrite) this.#hasWritten ||= !this.#onlyReads(request)
-    if (!isPrimary && typeof permit.basis !== 'string') {
-      this.#permit = permit
+    const isChecked = typeof permit.basis !== 'string'
+    if (!isPrimary && isChecked) this.#permit = permit
+    if (!isPrimary && (isChecked || permit.basis === 'delegated'))
       this.#record.hasReadAtReplica ||= !namesLevel(current.transaction.wishes.hints)
-    }
     const isInDoubt = isPrimary
       ? this.#isHidden
       : (this.#lacksSeen || (this.#readsLatest && owner.reads.hasLostSightAt(peerId))) &&

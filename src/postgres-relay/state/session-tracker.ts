@@ -165,6 +165,13 @@ export class SessionTracker {
     return (map.effectsOf(this.#names, this.#hasWritten) & effects) !== 0
   }
 
+  /** Whether the code behind the text is known to leave something in the session. */
+  mayLeaveState({ names, writes }: TextMarks): boolean {
+    const { map } = this.#code
+    const hasSuchCode = map !== null && (map.all & Effect.leavesState) !== 0
+    return hasSuchCode && (map.effectsOf(names, writes) & Effect.leavesState) !== 0
+  }
+
   /** Whether the code behind the text is known to leave state that cannot move. */
   mayPin({ names, writes }: TextMarks): boolean {
     const { map } = this.#code

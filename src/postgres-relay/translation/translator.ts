@@ -499,6 +499,10 @@ export class Translator {
     return isUnchecked ? null : (statements.synced(name) ?? null)
   }
 
+  mayLeaveState(marks: TextMarks): boolean {
+    return this.#tracker.mayLeaveState(marks)
+  }
+
   handlePlainSent(marks: TextMarks): void {
     this.#tracker.handleText(marks, this.#link as LinkState)
   }

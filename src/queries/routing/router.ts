@@ -230,6 +230,7 @@ export class Router {
     // A local queue moves a single query only if the copies replicate one primary. Independent
     // copies might hold different data.
     const leavesQueue = isConnection(request) || (isStatement(request) && isReplicated)
+    const isLoneInSession = isConnection(request) && question.statements === undefined
     const usualMs = costMs === 0 ? shortMs : costMs === Infinity ? meanMs : costMs
     return {
       usualMs,
@@ -245,6 +246,7 @@ export class Router {
       statementsAt: balance.at,
       questionMs: asksPrimary ? owner.roundTripMs : 0,
       starvedWaitMs: reads.starvedWaitMs,
+      isCheckedAt: (peerId) => isLoneInSession && reads.mayDelegate(peerId, level),
       // Subtract 1, because the mean number of waiting reads includes the read being routed.
       waitingForPosition: Math.max(now, mean - 1),
       lagWaitMsAt: (peerId) => reads.lagWaitMs(peerId, level),

@@ -123,6 +123,8 @@ export interface LinkReceiver {
    * transactions without parking it, such as a session at another node.
    */
   handleWanted?(): void
+  /** The peer has dropped the messages of `writeIfLevel`. The connection is as it was before. */
+  handleNotLevel?(): void
   /** The link's `allowsLongReads` has changed. */
   handleServerChange?(): void
   /** Ends the session because of a bug in the link, which has been reported. */
@@ -159,6 +161,12 @@ export interface ServerLink {
   readonly isWanted?: boolean
   /** Returns false when the server takes no more: wait for `handleDrained`. */
   write(messages: Buffer): boolean
+  /**
+   * Sends a read that the peer passes to its replica only once that is level with the primary of
+   * `history`. Nothing else may be written until the answer or `handleNotLevel` has come. Absent
+   * unless the connection leads through a peer that can check this.
+   */
+  readonly writeIfLevel?: ((messages: Buffer, history: string) => void) | undefined
   pause(): void
   resume(): void
   /**

@@ -66,14 +66,17 @@ export function estimate(copy: CopyView, situation: Situation, measured: Measure
 /**
  * Returns the extra time that this node's thread would wait for a CPU if the read ran at `copy`.
  *
- * - A read at a remote replica wakes the thread to fetch the log position that the read must see.
+ * - A read at a remote replica wakes the thread to fetch the log position that the read must see,
+ *   unless the replica's node checks the read itself.
  * - A read at the local copy competes with the thread for the CPU. That delays each statement in
  *   flight at a peer twice: for its request and for its response.
  */
 function cpuWaitMsAt(copy: CopyView, { local, peers }: Situation, measured: Measured): number {
   const { cpuWaitMs: eachMs = 0 } = local
-  if (copy !== local)
-    return copy.role === 'primary' ? 0 : Math.max(eachMs, ownQuestionMs(peers(), measured))
+  if (copy !== local) {
+    const fetchesPosition = copy.role !== 'primary' && measured.isCheckedAt?.(copy.peerId) !== true
+    return fetchesPosition ? Math.max(eachMs, ownQuestionMs(peers(), measured)) : 0
+  }
   if (eachMs === 0) return 0
   return peers().reduce(
     (ms, { peerId }) => ms + 2 * eachMs * measured.statementsAt(peerId).count,

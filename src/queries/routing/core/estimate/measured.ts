@@ -34,6 +34,8 @@ export interface Measured {
    * CPU; otherwise 0.
    */
   readonly starvedWaitMs?: number
+  /** Whether the peer would check the freshness of the read, so that this node fetches nothing. */
+  readonly isCheckedAt?: (peerId: string) => boolean
   /** The number of other reads that are waiting for the primary's log position. */
   readonly waitingForPosition: number
   readonly lagWaitMsAt: (peerId: string) => number
