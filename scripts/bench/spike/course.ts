@@ -107,6 +107,13 @@ async function measureRounds(
   tell(`a read takes ${times} ms, and a host answers ${show(capacity)} a second`)
 
   const stage = { site, clients, drawRange: draw, capacity, combination, eventMs, hasRecovery }
+  // A surge needs over four fifths of all hosts, and the speed of a shared machine drifts by more
+  // than the rest. With a capacity from minutes ago, a surge could exceed what any proxy can serve.
+  const stageOf = async (event: EventName, seed: number): Promise<Stage> => ({
+    ...stage,
+    seed,
+    ...(event === 'surge' && { capacity: await measureCapacity(clients.twin, draw) }),
+  })
   const series = eventsOf(names.combination, events).map((event) => ({
     row: { ...names, event, capacity, readMs },
     outcomes: [] as Outcome[],
@@ -114,7 +121,7 @@ async function measureRounds(
   for (let round = 1; round <= rounds; round++)
     for (const { row, outcomes } of series) {
       if (hasRecovery || row.event === 'peak') await waitUntilCalm(site)
-      const outcome = await EVENTS[row.event]({ ...stage, seed: round })
+      const outcome = await EVENTS[row.event](await stageOf(row.event, round))
       interrupt.throwIfAborted()
       outcomes.push(outcome)
       const { medianMs, p95Ms, awayPercent } = figuresOf(outcome)
@@ -128,7 +135,7 @@ async function measureRounds(
     for (const [at, outcome] of surges.entries())
       surges[at] = {
         ...outcome,
-        floor: await floorOfSurge({ ...stage, seed: at + 1 }, clients.floor),
+        floor: await floorOfSurge(await stageOf('surge', at + 1), clients.floor),
       }
   interrupt.throwIfAborted()
   for (const error of new Set(series.flatMap(({ outcomes }) => outcomes.flatMap(errorsOf))))

@@ -66,6 +66,8 @@ export class SessionTracker {
   #isLeaving = false
   /** Names in the statements since the last question. */
   readonly #names = new Set<string>()
+  /** Caches `all` effects of the first `count` of these names, which each read may ask for. */
+  #effects: { map: object; count: number; isWriting: boolean; all: number } | null = null
   #lastMarks: TextMarks | null = null
   /** Whether those statements may have left state whatever their names are. */
   #mayHaveState = false
@@ -150,8 +152,13 @@ export class SessionTracker {
     const { map } = this.#code
     if (map === null) return effect === Effect.runs && this.#names.size > 0
     const isWriting = this.#hasWritten || this.#mayHaveState
-    const effects = this.#names.size < NAMES_MAX ? map.effectsOf(this.#names, isWriting) : map.all
-    return (effects & effect) !== 0
+    const count = this.#names.size
+    let known = this.#effects
+    if (known?.map !== map || known.count !== count || known.isWriting !== isWriting) {
+      const all = count < NAMES_MAX ? map.effectsOf(this.#names, isWriting) : map.all
+      known = this.#effects = { map, count, isWriting, all }
+    }
+    return (known.all & effect) !== 0
   }
 
   /** Whether the code behind those statements is known to leave something in the session. */
@@ -387,7 +394,7 @@ export class SessionTracker {
     this.#isInDoubt = this.#hasOtherDeallocation = false
     this.#deallocating = null
     this.#names.clear()
-    this.#lastMarks = null
+    this.#lastMarks = this.#effects = null
   }
 
   /**

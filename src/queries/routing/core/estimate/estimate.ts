@@ -79,7 +79,7 @@ function cpuWaitMsAt(copy: CopyView, { local, peers }: Situation, measured: Meas
   }
   if (eachMs === 0) return 0
   return peers().reduce(
-    (ms, { peerId }) => ms + 2 * eachMs * measured.statementsAt(peerId).count,
+    (ms, { peerId }) => ms + 2 * eachMs * Math.min(1, measured.statementsAt(peerId).count),
     0,
   )
 }
@@ -134,7 +134,7 @@ function queueAt(
       relayed += there.count + there.connecting
     // A relayed read counts only by the share of its time that forwarding takes. On an overloaded
     // host it counts in full.
-    const all = count + relayed * (local.overloaded ? 1 : Math.min(1, forwardMs / usualMs))
+    const all = count + relayed * Math.min(1, forwardMs / usualMs)
     forCpu = Math.max(perStatement * all, alone * ((all + 1) / fullCores - 1))
   }
   // Add the wait behind the sessions that need a connection. Each finished statement frees one.
