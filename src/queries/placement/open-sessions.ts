@@ -28,12 +28,19 @@ export const QUEUE_MOVE_MS = 50
  * this many times less often.
  */
 export const SHORT_AWAY_PATIENCE = 4
+/**
+ * With this many of this node's statements at a peer, the peer has a real queue. A node that is
+ * short of CPU has a few statements at every peer, because it reads their answers late.
+ */
+const CROWD_STATEMENTS = 4
 
 export class OpenSessions {
   readonly #deps: Deps
   readonly #router: Router
   /** For each database, the time at which a session last moved to a shorter queue. */
   readonly #movedMs = new WeakMap<object, number>()
+  /** For each database, the time at which a session in a long queue last asked for a shorter one. */
+  readonly #crowdAskedMs = new WeakMap<object, number>()
 
   constructor(deps: Deps, router: Router) {
     this.#deps = deps
@@ -90,8 +97,24 @@ export class OpenSessions {
 
   /** Whether a session should move to a copy with a shorter queue before its next read. */
   leavesQueue(session: OpenSession, peerId: string): boolean {
+    if (this.isShortAway(session, peerId)) return this.#leavesCrowd(session, peerId)
     if (!this.isBusy(session, peerId) || this.#awaitsTurn(session, peerId)) return false
     return this.review(session, { peerId, leavesFor: 'queue' }).outcome === 'move'
+  }
+
+  /**
+   * Whether a session with short reads should leave a peer that has a long queue. Sessions that
+   * stay in a long queue leave other copies idle, and a surge needs the CPU of all copies. Only one
+   * session asks in each `QUEUE_MOVE_MS`, which limits the cost of asking.
+   */
+  #leavesCrowd(session: OpenSession, peerId: string): boolean {
+    const { databases, balance, clock } = this.#deps
+    if ((balance?.at(peerId).count ?? 0) < CROWD_STATEMENTS) return false
+    const [owner, nowMs] = [databases.get(session.database), clock.nowMs()]
+    if (nowMs - (this.#crowdAskedMs.get(owner) ?? -Infinity) < QUEUE_MOVE_MS) return false
+    this.#crowdAskedMs.set(owner, nowMs)
+    const review = this.#router.review(questionOf(session, 'read'), { peerId, leavesFor: 'better' })
+    return review.isForQueue === true
   }
 
   /** Decides whether a session should keep its server connection, or move to a different copy. */
