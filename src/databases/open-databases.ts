@@ -63,7 +63,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     tunnels: deps.tunnels.toPeers,
     defer: deps.defer,
     isInDrill: () => load.monitor.drill,
-    isStarved: (database) => load.monitor.hasQueue || load.monitor.strainFor(database) !== null,
+    isStarved: (database) => load.monitor.isStarved(database),
     reportIntervalMs: options.loadIntervalMs,
     statusOf: (member, database) => {
       const route = latency.twoHop.routeTo(member.signed.record.peerId)

@@ -73,6 +73,8 @@ export interface Incident {
 export interface ExchangeOwner extends RescueOwner {
   /** Takes the server's bytes during a plain read. Returns false if they are for the translator. */
   handlePlainData(chunk: Buffer): boolean
+  /** The replica's node has held a plain read back for this long, to check its freshness. */
+  handlePlainHeld(heldMs: number): void
   /** The replica's node has given a plain read back. Returns false if it is plain no more. */
   handlePlainReturn(): boolean
   /** Returns whether the session has left the connection. */
@@ -558,6 +560,10 @@ export class Exchange implements LinkReceiver {
     this.#portal = null
     this.wake()
     return this.translator.handleLost()
+  }
+
+  handleHeld(heldMs: number): void {
+    this.#owner.handlePlainHeld(heldMs)
   }
 
   handleNotLevel(): void {

@@ -76,7 +76,8 @@ export class PlainRead {
   #delegate(): Permit | null {
     const { backend, translator, routes } = this.#exchange
     if (!backend.isOnStandby || backend.link?.writeIfLevel === undefined) return null
-    const mayHaveState = translator.mayHaveCodeState || translator.mayLeaveState(this.#statement.marks)
+    const mayHaveState =
+      translator.mayHaveCodeState || translator.mayLeaveState(this.#statement.marks)
     return mayHaveState ? null : routes.consistency.delegate()
   }
 
@@ -98,6 +99,14 @@ export class PlainRead {
     if (this.permit instanceof DelegatedPermit)
       backend.writeIfLevel(this.request.messages, this.permit.history)
     else this.#exchange.write(this.request.messages)
+  }
+
+  /**
+   * Leaves the check out of the read's time. Otherwise the replica would seem slower than the
+   * primary, and routing would send the reads there.
+   */
+  handleHeld(heldMs: number): void {
+    this.#sentMs = Math.min(this.#sentMs + heldMs, this.#exchange.clock.nowMs())
   }
 
   /** Undoes `send`, after the replica's node has given the read back. */

@@ -262,6 +262,10 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     return true
   }
 
+  handlePlainHeld(heldMs: number): void {
+    this.#facts.plainRead?.handleHeld(heldMs)
+  }
+
   handlePlainReturn(): boolean {
     if (this.#state !== 'passing') return false
     this.#facts.plainRead?.handleNotLevel()

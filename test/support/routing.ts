@@ -59,6 +59,8 @@ export interface Surroundings extends Partial<Pick<RouterDeps, 'pricing' | 'stra
   readonly cores?: number
   /** Reads that wait for the primary's position. */
   readonly waiting?: number
+  /** Whether the peers check the freshness of forwarded reads. */
+  readonly isDelegating?: boolean
 }
 
 /** Routes the database `db`, whose copies are PostgreSQL servers. */
@@ -67,6 +69,7 @@ export function testRouter({
   peers,
   strategy = 'nearest',
   waiting = 0,
+  isDelegating = false,
   ...given
 }: Surroundings) {
   const copyAt = (peerId?: string) => {
@@ -86,6 +89,7 @@ export function testRouter({
     reads: {
       isRuledOut: () => false,
       isBehind: () => false,
+      mayDelegate: () => isDelegating,
       lagWaitMs: (peerId: string) => peers.find((one) => one.peerId === peerId)?.lagMs ?? 0,
       positions: { waiting: { now: waiting, mean: waiting } },
     },

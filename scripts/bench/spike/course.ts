@@ -108,12 +108,14 @@ async function measureRounds(
 
   const stage = { site, clients, drawRange: draw, capacity, combination, eventMs, hasRecovery }
   // A surge needs over four fifths of all hosts, and the speed of a shared machine drifts by more
-  // than the rest. With a capacity from minutes ago, a surge could exceed what any proxy can serve.
-  const stageOf = async (event: EventName, seed: number): Promise<Stage> => ({
-    ...stage,
-    seed,
-    ...(event === 'surge' && { capacity: await measureCapacity(clients.twin, draw) }),
-  })
+  // than the rest. So the rate of a surge follows the last three measurements of the capacity.
+  const capacities = [capacity]
+  const stageOf = async (event: EventName, seed: number): Promise<Stage> => {
+    if (event !== 'surge') return { ...stage, seed }
+    do capacities.push(await measureCapacity(clients.twin, draw))
+    while (capacities.length < 3)
+    return { ...stage, seed, capacity: medianOf(capacities.slice(-3)) }
+  }
   const series = eventsOf(names.combination, events).map((event) => ({
     row: { ...names, event, capacity, readMs },
     outcomes: [] as Outcome[],

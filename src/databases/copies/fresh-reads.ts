@@ -227,15 +227,14 @@ export class FreshReads {
   }
 
   /**
-   * Whether the node at `peerId` may check the freshness of a read that is forwarded to it. See
-   * level-checks.ts. That check asks the primary, so the primary must be near. An overloaded
-   * primary is spared, unless this host is short of CPU too.
+   * Whether the node at `peerId` should check the freshness of a read that is forwarded to it. See
+   * level-checks.ts. That check asks the primary, so it is slower than this node's own check unless
+   * this host is short of CPU and the primary is near.
    */
   mayDelegate(peerId: string, level: ReadLevel): boolean {
     if (!this.#leavesLocalReplica(peerId, level) || this.positions.isPrimaryFar) return false
-    const { isPrimaryOverloaded, isStarved } = this.#deps
-    if (isPrimaryOverloaded?.() === true && isStarved?.() !== true) return false
-    return !this.isLagging(peerId) && this.levelChecks.mayDelegate(peerId)
+    if (this.#deps.isStarved?.() !== true || this.isLagging(peerId)) return false
+    return this.levelChecks.mayDelegate(peerId)
   }
 
   /**

@@ -16,6 +16,7 @@ import type { ByteStream } from '../../base/streams/streams.ts'
 import { closeWithFarSide } from '../../base/streams/stream-lifetime.ts'
 import {
   failureFrame,
+  heldFrame,
   readIfLevel,
   readTake,
   serverFrame,
@@ -62,6 +63,8 @@ export class ServedTunnel implements TunnelHandler {
   #isWanted = false
   /** Set while a read waits for the check of the replica. `cancels` have come meanwhile. */
   #held: { cancels: number } | null = null
+  /** How long the running read was held back. It is sent with the answer, to save a wake-up. */
+  #heldMs: number | null = null
 
   constructor(stream: ByteStream, deps: ServedTunnelDeps) {
     this.#deps = deps
@@ -107,12 +110,15 @@ export class ServedTunnel implements TunnelHandler {
     const read = readIfLevel(body)
     if (read === null || this.#held !== null) return this.#refuse('no valid read')
     const held = (this.#held = { cancels: 0 })
+    const arrivedMs = this.#deps.clock.nowMs()
     this.#isQuiet = false
     const finish = (isLevel: boolean): void => {
       if (this.#held !== held) return
       this.#held = null
-      if (isLevel) this.handleData(read.messages)
-      else {
+      if (isLevel) {
+        this.#heldMs = this.#deps.clock.nowMs() - arrivedMs
+        this.handleData(read.messages)
+      } else {
         this.#isQuiet = true
         this.#stream.send(tunnelFrame(TunnelKind.notLevel))
       }
@@ -164,6 +170,8 @@ export class ServedTunnel implements TunnelHandler {
   readonly #receiver: LinkReceiver = {
     handleData: (chunk) => {
       if (this.#taken === null) return
+      if (this.#heldMs !== null) this.#stream.send(heldFrame(this.#heldMs))
+      this.#heldMs = null
       this.#isQuiet = endsWithReady(chunk)
       if (this.#stream.send(tunnelFrame(TunnelKind.data, chunk))) return
       this.#link?.pause()
@@ -203,7 +211,7 @@ export class ServedTunnel implements TunnelHandler {
 
   #free(): void {
     if (this.#taken === null) return
-    this.#taken = this.#held = null
+    this.#taken = this.#held = this.#heldMs = null
     this.#deps.handleFree()
   }
 

@@ -45,6 +45,8 @@ export const TunnelKind = {
   ifLevel: 11,
   /** The server has dropped that read. */
   notLevel: 12,
+  /** Comes before the answer to that read, and says how long the server has held the read back. */
+  held: 13,
 } as const
 
 export interface TakeBody {
@@ -185,6 +187,17 @@ export function readIfLevel(
   const end = body.indexOf(0)
   if (end <= 0 || end === body.length - 1) return null
   return { messages: Buffer.from(body.subarray(end + 1)), history: body.toString('latin1', 0, end) }
+}
+
+/** The body is a time in microseconds, in four bytes. */
+export function heldFrame(heldMs: number): Buffer {
+  const body = Buffer.allocUnsafe(4)
+  body.writeUInt32BE(Math.min(Math.round(1000 * heldMs), 0xffff_ffff))
+  return tunnelFrame(TunnelKind.held, body)
+}
+
+export function readHeldMs(body: Buffer): number {
+  return body.length < 4 ? 0 : body.readUInt32BE() / 1000
 }
 
 export function serverFrame({ allowsLongReads }: ServerBody): Buffer {

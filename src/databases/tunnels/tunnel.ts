@@ -19,6 +19,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import {
   readFailure,
+  readHeldMs,
   readServerBody,
   readTaken,
   type TakeBody,
@@ -152,6 +153,7 @@ export class Tunnel implements TunnelHandler, Asking {
     else if (kind === TunnelKind.failure) this.#handleFailure(readFailure(body))
     else if (kind === TunnelKind.wanted) this.#link?.handleWanted()
     else if (kind === TunnelKind.cancelled) this.#link?.handleCancelled()
+    else if (kind === TunnelKind.held) this.#link?.receiver.handleHeld?.(readHeldMs(body))
     else if (kind === TunnelKind.notLevel) this.#link?.receiver.handleNotLevel?.()
     else if (kind === TunnelKind.server && this.#link !== null)
       Object.assign(this.#link.state, readServerBody(body))

@@ -109,7 +109,8 @@ export class OpenSessions {
    */
   #leavesCrowd(session: OpenSession, peerId: string): boolean {
     const { databases, balance, clock } = this.#deps
-    if ((balance?.at(peerId).count ?? 0) < CROWD_STATEMENTS) return false
+    if (balance?.isBusy(peerId) !== true || balance.at(peerId).count < CROWD_STATEMENTS)
+      return false
     const [owner, nowMs] = [databases.get(session.database), clock.nowMs()]
     if (nowMs - (this.#crowdAskedMs.get(owner) ?? -Infinity) < QUEUE_MOVE_MS) return false
     this.#crowdAskedMs.set(owner, nowMs)

@@ -18,6 +18,7 @@ export function guardedReceiver(receiver: LinkReceiver, end: Ending): LinkReceiv
     },
     handleDrained: guarded(() => receiver.handleDrained(), end),
     handleLost: guarded((loss) => receiver.handleLost(loss), end),
+    handleHeld: guarded((heldMs) => receiver.handleHeld?.(heldMs), end),
     handleNotLevel: guarded(() => receiver.handleNotLevel?.(), end),
     handleServerChange: guarded(() => receiver.handleServerChange?.(), end),
     handleUnexpected: end,

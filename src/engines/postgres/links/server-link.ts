@@ -123,6 +123,8 @@ export interface LinkReceiver {
    * transactions without parking it, such as a session at another node.
    */
   handleWanted?(): void
+  /** The answer to `writeIfLevel` follows. The peer has held the read back for this long. */
+  handleHeld?(heldMs: number): void
   /** The peer has dropped the messages of `writeIfLevel`. The connection is as it was before. */
   handleNotLevel?(): void
   /** The link's `allowsLongReads` has changed. */

@@ -156,11 +156,6 @@ export class LoadMonitor {
     return this.#inFlight + this.#relayed
   }
 
-  /** Whether so many statements run on this host that a new one would wait behind them. */
-  get hasQueue(): boolean {
-    return this.inFlight > queuedPerCore * Math.ceil(this.#cores)
-  }
-
   get overloaded(): boolean {
     return this.#overloaded
   }
@@ -243,6 +238,16 @@ export class LoadMonitor {
     this.onStrainAsked?.()
     const isStarting = this.#cpuReadings.length < smoothingReadings
     return !isStarting && this.strain.leastPercent > cpuPercent ? this.strain.meanPercent : null
+  }
+
+  /**
+   * Whether work on this host has to wait for the CPU now. The three signs differ in speed: a queue
+   * shows at once, a burst after 0.7 s, and the regular readings outlast a brief dip.
+   */
+  isStarved(database: string): boolean {
+    const hasQueue = this.inFlight > queuedPerCore * Math.ceil(this.#cores)
+    if (hasQueue || this.strainFor(database) !== null) return true
+    return this.#drill === null && this.cpuPercent > this.thresholdsFor(database).cpuPercent
   }
 
   /** Whether the node is overloaded by real load. Always false during a drill. */

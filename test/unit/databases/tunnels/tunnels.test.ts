@@ -174,6 +174,68 @@ describe('a session with the PostgreSQL server of a peer', () => {
     expect(server.calls).toEqual(['cancel', 'pin', 'unpin'])
   })
 
+  describe('with a read that the peer must check', () => {
+    async function sendRead() {
+      const { served, take, clock } = open(3)
+      const checks: Array<{ about: string; finish: (isLevel: boolean) => void }> = []
+      served.whenLevel = (database, history, finish) =>
+        void checks.push({ about: `${database} ${history}`, finish })
+      const events: Array<number | string> = []
+      const taken = await take(
+        Object.assign(new HeldReceiver(), {
+          handleHeld: (ms: number) => events.push(ms),
+          handleNotLevel: () => events.push('not level'),
+        }),
+      )
+      taken.link.writeIfLevel?.(Buffer.from('read'), '7/1')
+      await settle()
+      expect([checks.map(({ about }) => about), taken.server.sent]).toEqual([['sales 7/1'], ''])
+      const finish = async (isLevel: boolean) => {
+        checks[0]?.finish(isLevel)
+        await settle()
+      }
+      return { ...taken, clock, events, finish }
+    }
+
+    it('runs it once the replica is level, and says how long that took', async () => {
+      const { server, receiver, clock, events, finish } = await sendRead()
+      clock.advance(3)
+      await finish(true)
+      server.answer(READY)
+      await settle()
+      expect([server.sent, events]).toEqual(['read', [3]])
+      expect(receiver.received).toBe(READY.toString('latin1'))
+    })
+
+    it('gives it back otherwise, and keeps the connection', async () => {
+      const { link, server, events, finish } = await sendRead()
+      await finish(false)
+      link.write(Buffer.from('next'))
+      await settle()
+      expect([server.sent, events]).toEqual(['next', ['not level']])
+    })
+
+    it('cancels it only when the server has it', async () => {
+      const { link, server, finish } = await sendRead()
+      void link.cancel()
+      await settle()
+      expect(server.calls).toEqual([])
+      await finish(true)
+      expect([server.sent, server.calls]).toEqual(['read', ['cancel']])
+    })
+
+    it.each([
+      ['has released the connection', (link: ServerLink) => link.release('clean')],
+      ['sends more', (link: ServerLink) => link.write(Buffer.from('more'))],
+    ])('never runs it if the session %s meanwhile', async (_, act) => {
+      const { link, server, finish } = await sendRead()
+      act(link)
+      await settle()
+      await finish(true)
+      expect(server.sent).toBe('')
+    })
+  })
+
   it('waits for the server to have a cancel request, and so does its next statement', async () => {
     const { link, server } = await open().take()
     const arrival = Promise.withResolvers<void>()

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { OpenSessions } from '../../../../src/queries/placement/open-sessions.ts'
 import type { LocalView, PeerView } from '../../../../src/queries/routing/core/types.ts'
+import { firstOf } from '../../../../src/queries/routing/core/plan-route.ts'
 import { Claim } from '../../../../src/queries/routing/read-balance.ts'
 import { NO_HINTS, type RouteHints } from '../../../../src/sql/hints.ts'
 import type { VirtualClock } from '../../../support/clock.ts'
@@ -24,6 +25,7 @@ interface Setup {
   readonly cores?: number
   /** Reads that wait for the primary's position. */
   readonly waiting?: number
+  readonly isDelegating?: boolean
 }
 
 /** `a` is nearer than `b`. A read takes 10 ms, and each statement ahead of it adds as much. */
@@ -51,6 +53,8 @@ function open({ counts, a, b, hints = {}, recentMs = 30, strategy = 'nearest', .
   return {
     balance,
     place,
+    placeSession: () =>
+      firstOf(sessions.planFor({ database: 'db', hints, costMs: 10 }, 'read'), 'self'),
     readTimes: deps.readTimes,
     clock: deps.clock as VirtualClock,
     leaves: (peerId: string, costMs = 10) =>
@@ -79,8 +83,13 @@ describe('the reads of sessions', () => {
     ['the choice of another strategy', { counts: [9, 0], strategy: 'locality' }, 'a,b'],
     ['a local copy with a core for each', { counts: [1, 0, 3], cores: 4, local: warm }, 'local'],
     [
-      'a busy peer while an overloaded local copy has no free core',
-      { counts: [10, 8, 1], cores: 1, a: hot, b: hot, local: { ...calm, ...hot } },
+      'a short local queue while overloaded peers have long ones',
+      { counts: [10, 8, 1], cores: 1, a: hot, b: hot, local: { ...calm, ...hot, cpuWaitMs: 2 } },
+      'local-overloaded',
+    ],
+    [
+      'an overloaded peer whose queue is shorter than the local one',
+      { counts: [10, 2, 8], cores: 1, a: hot, b: hot, local: { ...calm, ...hot } },
       'b',
     ],
     ['a peer once they wait for a core', { counts: [1, 0, 4], cores: 4, local: warm }, 'b,a'],
@@ -101,7 +110,7 @@ describe('the reads of sessions', () => {
     ],
     [
       'crowded peers that have room, beside an overloaded local queue',
-      { counts: [20, 40, 2], cores: 2, local: { ...calm, ...hot } },
+      { counts: [5, 6, 7], cores: 2, local: { ...calm, ...hot } },
       'a,b',
     ],
     [
@@ -195,8 +204,24 @@ describe('a host that is short of CPU', () => {
   })
 
   it('looks for a shorter queue before a long read at a peer, but not before one of 8 ms', () => {
-    const { leaves } = open({ counts: [9, 0], local: { ...replica, strain } })
+    const { leaves } = open({ counts: [3, 0], local: { ...replica, strain } })
     expect([leaves('a', 8), leaves('a', 200)]).toEqual([false, true])
+  })
+
+  it('lets one session with short reads leave a long queue in each 50 ms', () => {
+    const { leaves, clock } = open({ counts: [9, 0], local: { ...replica, strain } })
+    expect([leaves('a', 8), leaves('a', 8)]).toEqual([true, false])
+    clock.advance(50)
+    expect(leaves('a', 8)).toBe(true)
+    expect(open({ counts: [9, 9, 9], local: { ...replica, strain } }).leaves('a', 8)).toBe(false)
+  })
+
+  it("spares the primary if the replica's node checks the reads of a session", () => {
+    const local = { ...replica, strain, cpuWaitMs: 10 }
+    const placed = [false, true].map((isDelegating) =>
+      open({ counts: [0, 0], b: { latencyMs: 1 }, local, isDelegating }).placeSession(),
+    )
+    expect(placed).toEqual(['a', 'b'])
   })
 
   it('keeps fewer reads if the node has to wait for the CPU', () => {

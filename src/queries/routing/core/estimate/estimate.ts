@@ -68,8 +68,9 @@ export function estimate(copy: CopyView, situation: Situation, measured: Measure
  *
  * - A read at a remote replica wakes the thread to fetch the log position that the read must see,
  *   unless the replica's node checks the read itself.
- * - A read at the local copy competes with the thread for the CPU. That delays each statement in
- *   flight at a peer twice: for its request and for its response.
+ * - A read at the local copy competes with the thread for the CPU. That delays the running
+ *   statement of each peer twice: for its request and for its response. The statements that queue
+ *   behind it at the peer lose nothing.
  */
 function cpuWaitMsAt(copy: CopyView, { local, peers }: Situation, measured: Measured): number {
   const { cpuWaitMs: eachMs = 0 } = local
@@ -132,8 +133,7 @@ function queueAt(
     let relayed = waitingForPosition
     for (const there of peers().map(({ peerId }) => statementsAt(peerId)))
       relayed += there.count + there.connecting
-    // A relayed read counts only by the share of its time that forwarding takes. On an overloaded
-    // host it counts in full.
+    // A relayed read counts only by the share of its time that forwarding takes.
     const all = count + relayed * Math.min(1, forwardMs / usualMs)
     forCpu = Math.max(perStatement * all, alone * ((all + 1) / fullCores - 1))
   }

@@ -41,9 +41,17 @@ it.each([
   monitor.handleReading(1_000, { ...quiet, cores })
   monitor.setInFlight(1)
   monitor.setRelayed(statements - 1)
-  expect(monitor.hasQueue).toBe(false)
+  expect(monitor.isStarved('db')).toBe(false)
   monitor.setRelayed(statements)
-  expect(monitor.hasQueue).toBe(true)
+  expect(monitor.isStarved('db')).toBe(true)
+})
+
+it('a host is starved while its CPU is over the threshold, but not for all of its overload', () => {
+  const bench = new Bench()
+  bench.reads(90, 90, 90)
+  expect(bench.monitor.isStarved('db')).toBe(true)
+  bench.reads(10, 10)
+  expect([bench.monitor.overloaded, bench.monitor.isStarved('db')]).toEqual([true, false])
 })
 
 describe('smoothing', () => {
