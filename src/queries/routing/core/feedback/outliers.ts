@@ -475,12 +475,13 @@ function lowSuccessRates(
   if (rates.length < successPeersMin) return []
   const mean = rates.reduce((sum, { rate }) => sum + rate, 0) / rates.length
   const variance = rates.reduce((sum, { rate }) => sum + (rate - mean) ** 2, 0) / rates.length
+  const meanBeside = (rate: number): number => (mean * rates.length - rate) / (rates.length - 1)
   return rates
     .filter(({ rate }) => rate < mean - successDeviations * Math.sqrt(variance))
     .sort((a, b) => a.rate - b.rate)
     .map(({ peerId, rate }) => ({
       peerId,
-      detail: `${percent(rate)} of its queries succeeded, and ${percent(mean)} on average elsewhere`,
+      detail: `${percent(rate)} of its queries succeeded, and ${percent(meanBeside(rate))} on average elsewhere`,
     }))
 }
 

@@ -239,7 +239,7 @@ describe('success rate', () => {
           kind: 'ejected',
           peerId: 'p2',
           reason: 'success-rate',
-          detail: '60 % of its queries succeeded, and 93 % on average elsewhere',
+          detail: '60 % of its queries succeeded, and 100 % on average elsewhere',
           forMs: 30_000,
           ejections: 1,
         },
