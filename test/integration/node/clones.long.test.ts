@@ -90,6 +90,7 @@ describe('a clone with a new identity', () => {
     await until('the warning', async () =>
       (await clone.log()).includes('was already the primary of shop'),
     )
+    expect((await clone.rdbHere(['status'])).stdout).toMatch(/Health: +bad: .*is not served/)
     await insert(clone, 3)
     expect(await idsAt(clone)).toBe('ids:1,2,3')
     expect((await clone.rdb(['db:promote', 'shop'])).stderr).toContain('is still the primary')

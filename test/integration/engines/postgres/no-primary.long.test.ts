@@ -30,6 +30,27 @@ describe.skipIf(postgresBin === null)('PostgreSQL without a primary', () => {
     await primary.remove()
   })
 
+  it('has bad health while the primary lacks its synchronous standby', async () => {
+    const node = await mesh.start('lone', {
+      databaseArgs: ['--db', `users=${primary.url('users')}`],
+    })
+    await node.ready()
+    const health = async () => /Health: +(.*)/.exec((await node.rdbHere(['status'])).stdout)?.[1]
+    const requireStandby = async (name: string) => {
+      await primary.sql(`ALTER SYSTEM SET synchronous_standby_names = '${name}'`)
+      await primary.sql('SELECT pg_reload_conf()')
+    }
+    onTestFinished(async () => {
+      await requireStandby('')
+      node.child.kill()
+      await node.exited
+    })
+    await requireStandby('gone')
+    await expect.poll(health).toContain('bad: The primary of users has no synchronous standby')
+    await requireStandby('*')
+    await expect.poll(health).not.toContain('bad')
+  })
+
   it('names an expired password of its own role to a client that cancels its write', async () => {
     await primary.sql("CREATE ROLE expiring LOGIN PASSWORD 'secret' IN ROLE pg_monitor")
     await primary.allow([
