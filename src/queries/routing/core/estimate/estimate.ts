@@ -68,9 +68,8 @@ export function estimate(copy: CopyView, situation: Situation, measured: Measure
  *
  * - A read at a remote replica wakes the thread to fetch the log position that the read must see,
  *   unless the replica's node checks the read itself.
- * - A read at the local copy competes with the thread for the CPU. That delays the running
- *   statement of each peer twice: for its request and for its response. The statements that queue
- *   behind it at the peer lose nothing.
+ * - A read at the local copy competes with the thread for the CPU. That delays each statement that
+ *   is running at a peer twice: for its request and for its response.
  */
 function cpuWaitMsAt(copy: CopyView, { local, peers }: Situation, measured: Measured): number {
   const { cpuWaitMs: eachMs = 0 } = local
@@ -79,10 +78,22 @@ function cpuWaitMsAt(copy: CopyView, { local, peers }: Situation, measured: Meas
     return fetchesPosition ? Math.max(eachMs, ownQuestionMs(peers(), measured)) : 0
   }
   if (eachMs === 0) return 0
-  return peers().reduce(
-    (ms, { peerId }) => ms + 2 * eachMs * Math.min(1, measured.statementsAt(peerId).count),
-    0,
-  )
+  return 2 * eachMs * activeAt(peers(), measured)
+}
+
+/**
+ * Returns how many of this node's statements are making progress at the peers. The statements that
+ * only queue there need no CPU of this host meanwhile, and lose nothing if this node is slow.
+ */
+function activeAt(peers: readonly PeerView[], { statementsAt, paceAt }: Measured): number {
+  let active = 0
+  for (const { peerId } of peers) {
+    const { count } = statementsAt(peerId)
+    if (count === 0) continue
+    const { alone, perStatement } = paceAt(peerId)
+    active += (count * alone) / (alone + perStatement * (count - 1))
+  }
+  return active
 }
 
 /**
@@ -118,8 +129,9 @@ function queueAt(
   copy: CopyView,
   { alone, perStatement }: Pace,
   { local, peers, options }: Situation,
-  { statementsAt, questionMs, waitingForPosition, fullCores, usualMs, forwardMs }: Measured,
+  measured: Measured,
 ): number {
+  const { statementsAt, questionMs, waitingForPosition, fullCores, usualMs, forwardMs } = measured
   const { count, connecting } = statementsAt(copy.peerId)
   let forCpu = perStatement * count
   if (copy.role === 'primary') {
@@ -133,8 +145,10 @@ function queueAt(
     let relayed = waitingForPosition
     for (const there of peers().map(({ peerId }) => statementsAt(peerId)))
       relayed += there.count + there.connecting
-    // A relayed read counts only by the share of its time that forwarding takes.
-    const all = count + relayed * Math.min(1, forwardMs / usualMs)
+    // A relayed read counts by the share of its time that forwarding takes. On an overloaded host,
+    // each one that is running at a peer counts in full.
+    const share = Math.min(1, forwardMs / usualMs)
+    const all = count + Math.max(relayed * share, local.overloaded ? activeAt(peers(), measured) : 0)
     forCpu = Math.max(perStatement * all, alone * ((all + 1) / fullCores - 1))
   }
   // Add the wait behind the sessions that need a connection. Each finished statement frees one.
