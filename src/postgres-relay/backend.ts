@@ -208,10 +208,15 @@ export class Backend {
     return this.link.write(due)
   }
 
-  /** See `ServerLink.writeIfLevel`, which the connection must have. */
+  /** A reset that is due would have to travel with the read, and could be given back with it. */
+  get canWriteIfLevel(): boolean {
+    return this.link?.writeIfLevel !== undefined && this.reset === null && this.isOnStandby
+  }
+
+  /** See `ServerLink.writeIfLevel`. */
   writeIfLevel(messages: Buffer, history: string): void {
     const write = this.link?.writeIfLevel
-    assert(write !== undefined && this.reset === null, 'only a peer can check a read')
+    assert(write !== undefined, 'only a peer can check a read')
     this.#watch()
     this.#deps.routes.consistency.handleSent()
     write(messages, history)

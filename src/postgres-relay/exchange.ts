@@ -75,9 +75,7 @@ export interface ExchangeOwner extends RescueOwner {
   handlePlainData(chunk: Buffer): boolean
   /** The replica's node has held a plain read back for this long, to check its freshness. */
   handlePlainHeld(heldMs: number): void
-  /** The replica's node has given a plain read back. Returns false if it is plain no more. */
-  handlePlainReturn(): boolean
-  /** Returns whether the session has left the connection. */
+  /** Returns false if the session goes on waiting for the server's answer. */
   handleSetback(incident: Incident): boolean
   /** The server has answered everything, and no transaction is open. */
   handleIdle(): void
@@ -568,11 +566,16 @@ export class Exchange implements LinkReceiver {
 
   handleNotLevel(): void {
     this.routes.consistency.handleNotLevel()
-    if (this.#owner.handlePlainReturn()) return
-    // The translator now expects an answer that will never come, so the connection is of no use.
-    if (this.#owner.handleSetback({ setback: 'trouble' })) return
-    this.backend.link?.release('broken')
-    this.#owner.handleSetback({ setback: 'loss', loss: 'failed' })
+    this.#owner.handleSetback({ setback: 'not-level' })
+  }
+
+  /** Forgets the batch that was sent, because it has never reached the server. */
+  unsend(): void {
+    this.translator.handleSkipped()
+    this.sent.clear()
+    this.rescue?.handleDetached()
+    this.backend.handleHeard()
+    this.wake()
   }
 
   handleLost(loss: LinkLoss): void {

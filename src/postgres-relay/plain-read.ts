@@ -69,16 +69,10 @@ export class PlainRead {
     this.permit = exchange.routes.consistency.permit() ?? this.#delegate()
   }
 
-  /**
-   * Returns a permit if the replica's node can check the read. If that node gives the read back
-   * late, the session has to drop its connection, so the connection must hold no state.
-   */
+  /** Returns a permit if the replica's node can check the read; otherwise null. */
   #delegate(): Permit | null {
-    const { backend, translator, routes } = this.#exchange
-    if (!backend.isOnStandby || backend.link?.writeIfLevel === undefined) return null
-    const mayHaveState =
-      translator.mayHaveCodeState || translator.mayLeaveState(this.#statement.marks)
-    return mayHaveState ? null : routes.consistency.delegate()
+    const { backend, routes } = this.#exchange
+    return backend.canWriteIfLevel ? routes.consistency.delegate() : null
   }
 
   /** Calls back with a permit if the replica has what the read must see. */
@@ -107,14 +101,6 @@ export class PlainRead {
    */
   handleHeld(heldMs: number): void {
     this.#sentMs = Math.min(this.#sentMs + heldMs, this.#exchange.clock.nowMs())
-  }
-
-  /** Undoes `send`, after the replica's node has given the read back. */
-  handleNotLevel(): void {
-    const { translator, backend, rescue } = this.#exchange
-    translator.handlePlainAnswer(undefined, this.#statement)
-    if (rescue !== null) rescue.sinceMs = null
-    backend.handleHeard()
   }
 
   /** Passes the chunk on if it is the whole answer, with nothing but rows. Returns whether so. */

@@ -266,14 +266,6 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     this.#facts.plainRead?.handleHeld(heldMs)
   }
 
-  handlePlainReturn(): boolean {
-    if (this.#state !== 'passing') return false
-    this.#facts.plainRead?.handleNotLevel()
-    this.#state = 'holding'
-    this.leavePlainWay()
-    return true
-  }
-
   /** Lets the general way take over a plain read. Whatever else happens calls this first. */
   leavePlainWay(): void {
     const read = this.#facts.plainRead

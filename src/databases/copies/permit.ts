@@ -68,7 +68,7 @@ export class Permit {
   }
 }
 
-/** Lets a read go to a peer, but only through `ServerLink.writeIfLevel`, so that the peer checks it. */
+/** Lets a read go to a peer only through `ServerLink.writeIfLevel`, so that the peer checks it. */
 export class DelegatedPermit extends Permit {
   /** The `SYSTEM/TIMELINE` of the primary with which the peer's replica must be level. */
   readonly history: string

@@ -1,5 +1,6 @@
 /** A session's use of a tunnel: a connection at the peer, which it keeps between transactions. */
 import { background, guarded, type Ending } from '../../base/background.ts'
+import { MeshError } from '../../base/errors.ts'
 import { type Clock, type Timer, waitAtMost } from '../../base/time/clock.ts'
 import { CancelBarrier } from '../../engines/postgres/links/cancel-barrier.ts'
 import type {
@@ -48,6 +49,8 @@ export class TunnelLink implements ServerLink {
   isWanted: boolean
   /** A cancel request may be in flight, so the connection must not pass to another session. */
   isCancelled = false
+  /** Whether the peer has a read of `writeIfLevel`, and has not begun to answer it. */
+  #mayComeBack = false
   #cancels: CancelBarrier | null = null
   /** Each ends the wait for a cancel request, oldest first. */
   readonly #unconfirmed: Array<() => void> = []
@@ -89,7 +92,15 @@ export class TunnelLink implements ServerLink {
 
   /** The one short read cannot fill the stream, so the session need not wait for a drain. */
   readonly #sendIfLevel = (messages: Buffer, history: string): void => {
+    this.#mayComeBack = true
     if (!this.#isOver) this.#deps.stream.send(ifLevelFrame(messages, history))
+  }
+
+  /** @throws MeshError ERR_PROTOCOL unless the peer holds a read of this session */
+  handleNotLevel(): void {
+    if (!this.#mayComeBack) throw new MeshError('ERR_PROTOCOL', 'the peer gave back no read')
+    this.#mayComeBack = false
+    this.receiver.handleNotLevel?.()
   }
 
   #send(messages: Buffer): boolean {
@@ -142,6 +153,7 @@ export class TunnelLink implements ServerLink {
   }
 
   handleData(bytes: Buffer): void {
+    this.#mayComeBack = false
     const isAwaited = this.#unconfirmed.length > 0 && this.#deps.taken.confirmsCancel !== true
     if (isAwaited && bytes.includes(CANCELLED_FIELD)) this.handleCancelled()
     this.receiver.handleData(bytes)

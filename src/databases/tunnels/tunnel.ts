@@ -154,7 +154,7 @@ export class Tunnel implements TunnelHandler, Asking {
     else if (kind === TunnelKind.wanted) this.#link?.handleWanted()
     else if (kind === TunnelKind.cancelled) this.#link?.handleCancelled()
     else if (kind === TunnelKind.held) this.#link?.receiver.handleHeld?.(readHeldMs(body))
-    else if (kind === TunnelKind.notLevel) this.#link?.receiver.handleNotLevel?.()
+    else if (kind === TunnelKind.notLevel) this.#link?.handleNotLevel()
     else if (kind === TunnelKind.server && this.#link !== null)
       Object.assign(this.#link.state, readServerBody(body))
   }

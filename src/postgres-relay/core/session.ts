@@ -177,8 +177,12 @@ function sendOrFail({ backend, delivery }: Session, attempt: Attempt): State {
   return attempt.request.terms.signal === undefined ? 'sending' : 'signalling'
 }
 
-/** `trouble`: the server keeps a read waiting, or has failed it by a fault of its own. */
-export type Setback = 'refusal' | 'long-read' | 'trouble' | 'failed-reset' | 'silence' | 'loss'
+/**
+ * `trouble`: the server keeps a read waiting, or has failed it by a fault of its own. `not-level`:
+ * the replica's node could not confirm that a read would be fresh, and has not passed it on.
+ */
+export type Setback =
+  'refusal' | 'long-read' | 'trouble' | 'not-level' | 'failed-reset' | 'silence' | 'loss'
 
 export type Remedy =
   /** The session stays, and the client gets whatever the server answers. */
@@ -190,6 +194,8 @@ export type Remedy =
   | 'move'
   /** The request has not run, and goes to another connection. */
   | 'resend'
+  /** The request has not reached the server. The session keeps its connection, and starts anew. */
+  | 'retry'
   /** The read has no lasting effect. Its server stops it, and another copy gets it. */
   | 'leave'
   /**
@@ -246,6 +252,8 @@ const REMEDIES: ReadonlyArray<readonly [Setback, (at: Standing) => boolean, Reme
   ['trouble', (at) => canMoveBlock(at) && at.movesUnnoticed, 'move'],
   ['trouble', (at) => at.isInBlock || at.isFatal, 'stay'],
   ['trouble', always, 'leave'],
+
+  ['not-level', always, 'retry'],
 
   ['failed-reset', (at) => at.hasRequest && at.isKept, 'resend'],
   ['failed-reset', (at) => at.isFatal, 'end'],

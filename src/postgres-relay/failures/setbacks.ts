@@ -11,7 +11,7 @@ import { endOfSession, FATE_REPORTS } from './lost-work.ts'
 import { CONFLICT_CODES } from './replica-answer.ts'
 import { isFatal } from './report.ts'
 
-/** The session has kept its connection, has left it, or has to end with this error. */
+/** The session waits on for its server, has left that server's answer, or ends with this error. */
 export type Recovery = 'stayed' | 'left' | { readonly end: ReportFields | null }
 
 export function recover(exchange: Exchange, incident: Incident): Recovery {
@@ -48,6 +48,10 @@ export function recover(exchange: Exchange, incident: Incident): Recovery {
       exchange.detach()
       if (isFatal(report as ReportFields)) backend.handleFailed(false)
       runs.handleLost(undefined)
+      break
+    case 'retry':
+      delivery.putBack(request as Request)
+      exchange.unsend()
       break
     case 'leave':
       delivery.handleSkipped(request as Request)

@@ -66,8 +66,6 @@ export class SessionTracker {
   #isLeaving = false
   /** Names in the statements since the last question. */
   readonly #names = new Set<string>()
-  /** Caches `all` effects of the first `count` of these names, which each read may ask for. */
-  #effects: { map: object; count: number; isWriting: boolean; all: number } | null = null
   #lastMarks: TextMarks | null = null
   /** Whether those statements may have left state whatever their names are. */
   #mayHaveState = false
@@ -152,13 +150,8 @@ export class SessionTracker {
     const { map } = this.#code
     if (map === null) return effect === Effect.runs && this.#names.size > 0
     const isWriting = this.#hasWritten || this.#mayHaveState
-    const count = this.#names.size
-    let known = this.#effects
-    if (known?.map !== map || known.count !== count || known.isWriting !== isWriting) {
-      const all = count < NAMES_MAX ? map.effectsOf(this.#names, isWriting) : map.all
-      known = this.#effects = { map, count, isWriting, all }
-    }
-    return (known.all & effect) !== 0
+    const effects = this.#names.size < NAMES_MAX ? map.effectsOf(this.#names, isWriting) : map.all
+    return (effects & effect) !== 0
   }
 
   /** Whether the code behind those statements is known to leave something in the session. */
@@ -170,13 +163,6 @@ export class SessionTracker {
   mayHave(effects: number, map: StoredCode['map']): boolean {
     if (map === null || this.#mustAsk || this.#mayHaveState) return true
     return (map.effectsOf(this.#names, this.#hasWritten) & effects) !== 0
-  }
-
-  /** Whether the code behind the text is known to leave something in the session. */
-  mayLeaveState({ names, writes }: TextMarks): boolean {
-    const { map } = this.#code
-    const hasSuchCode = map !== null && (map.all & Effect.leavesState) !== 0
-    return hasSuchCode && (map.effectsOf(names, writes) & Effect.leavesState) !== 0
   }
 
   /** Whether the code behind the text is known to leave state that cannot move. */
@@ -394,7 +380,7 @@ export class SessionTracker {
     this.#isInDoubt = this.#hasOtherDeallocation = false
     this.#deallocating = null
     this.#names.clear()
-    this.#lastMarks = this.#effects = null
+    this.#lastMarks = null
   }
 
   /**

@@ -12,7 +12,7 @@ import { isStandby, type LinkState } from '../../engines/postgres/links/server-l
 import { StoredCode } from '../../engines/postgres/statements/stored-code.ts'
 import { BackendMessage, FrontendMessage } from '../../postgres-protocol/wire/message-types.ts'
 import { MessageWriter } from '../../postgres-protocol/wire/message-writer.ts'
-import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
+import { type ReportFields, ServerMessages } from '../../postgres-protocol/wire/server-messages.ts'
 import { Batches, type LostBatches, type OwnBatch } from './batches.ts'
 import { FETCH_REST, type PortalRest } from '../blocks/unnamed-portal.ts'
 import { batchesUntilBind } from '../client-batches.ts'
@@ -499,10 +499,6 @@ export class Translator {
     return isUnchecked ? null : (statements.synced(name) ?? null)
   }
 
-  mayLeaveState(marks: TextMarks): boolean {
-    return this.#tracker.mayLeaveState(marks)
-  }
-
   handlePlainSent(marks: TextMarks): void {
     this.#tracker.handleText(marks, this.#link as LinkState)
   }
@@ -520,6 +516,12 @@ export class Translator {
     const translated = this.toServer(messages)
     this.#requests.isLate = false
     assert(translated === messages, 'a plain read needs no translation')
+  }
+
+  /** Ends the batch that was sent last, as if the server had skipped all of its messages. */
+  handleSkipped(): void {
+    this.toClient(new ServerMessages().readyForQuery('I').take())
+    this.#tracker.handleTransactionEnd(this.#link as LinkState)
   }
 
   /** Returns the server's bytes as the client needs them. @throws Error on a malformed message */

@@ -38,6 +38,7 @@ export interface AvoidedCopiesDeps {
   readonly databases: Pick<Databases, 'get' | 'names'>
   readonly readTimes: Pick<ReadTimes, 'recordOf'>
   readonly nameOf: (peerId: string) => string
+  readonly isOverloadedHere: (database: string) => boolean
   readonly clock: Clock
   readonly log: Log
 }
@@ -183,7 +184,7 @@ export class AvoidedCopies {
    * avoided copies and logs its recovery.
    */
   #settle({ database, spells }: Watch, peerId: string, spell: Spell, record: ReadRecord): void {
-    const { clock, log } = this.#deps
+    const { selfPeerId, isOverloadedHere, clock, log } = this.#deps
     const { shown, sinceMs, seenAtMs, isDown } = spell
     const nowMs = clock.nowMs()
     const isWell = record.healthOf(nowMs, peerId) === undefined
@@ -191,9 +192,14 @@ export class AvoidedCopies {
     if (shown === null ? isWell || isSettled : isWell && isSettled && !isDown) spells.delete(peerId)
     if (shown === null || spells.has(peerId)) return
     const verb = record.hasAnsweredSince(seenAtMs, peerId) ? 'are back at' : 'may go back to'
+    const [{ name }, after] = [database, formatDuration(nowMs - sinceMs)]
+    const isOverloaded =
+      peerId === selfPeerId ? isOverloadedHere(name) : database.isOverloadedAt(peerId)
     log.info(
-      { database: database.name, peerId },
-      `Reads of ${database.name} ${verb} ${shown.name}, after ${formatDuration(nowMs - sinceMs)}.`,
+      { database: name, peerId },
+      isOverloaded
+        ? `The copy of ${name} at ${shown.name} works again, after ${after}, but its host is overloaded.`
+        : `Reads of ${name} ${verb} ${shown.name}, after ${after}.`,
     )
   }
 }

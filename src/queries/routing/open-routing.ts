@@ -100,7 +100,13 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
     })
     directory.usesForecasts = options.forecast === 'on'
     const { nameOf, self } = membership
-    const avoided = new AvoidedCopies({ ...deps, selfPeerId: self.peerId, nameOf, readTimes })
+    const avoided = new AvoidedCopies({
+      ...deps,
+      selfPeerId: self.peerId,
+      nameOf,
+      readTimes,
+      isOverloadedHere: (database) => load.monitor.loadFor(database).overloaded,
+    })
     load.listeners.add({
       handleReading: (reading) => {
         readTimes.costs.handleReading(clock.nowMs(), reading)

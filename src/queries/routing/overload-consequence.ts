@@ -29,16 +29,14 @@ export function overloadConsequence(
       .filter((name) => database === null || name === database),
   )
   if (served.size === 0) return null
-  // Reads move only if some peer with a copy is healthy.
-  const isRelieved = members.some(
-    ({ local, denied, state, status, record }) =>
-      !local &&
-      !denied &&
-      state === 'alive' &&
-      status === 'healthy' &&
-      record.databases.some(({ name }) => served.has(name)),
-  )
-  if (!isRelieved) return 'its queries stay, since no peer can take them'
+  const statuses = members
+    .filter(({ local, denied, state }) => !local && !denied && state === 'alive')
+    .filter(({ record }) => record.databases.some(({ name }) => served.has(name)))
+    .map(({ status }) => status)
+  if (!statuses.includes('healthy'))
+    return statuses.includes('degraded')
+      ? 'its peers are busy or far away, so only reads that they would answer much sooner go to them'
+      : 'its queries stay, since no peer can take them'
   return cheapReads?.databases.some((name) => served.has(name)) === true
     ? 'its short reads stay, since forwarding them would cost more, and only longer reads go to peers'
     : 'a share of its reads goes to peers'

@@ -15,6 +15,7 @@ import {
 } from 'vitest'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import { LevelChecks } from '../../../src/databases/copies/level-checks.ts'
+import { ReadPositions } from '../../../src/databases/copies/read-positions.ts'
 import { createNode, type OperatedNode } from '../../../src/index.ts'
 import { LoadMonitor } from '../../../src/mesh/load/core/load-monitor.ts'
 import { client } from '../../support/postgres-messages.ts'
@@ -82,7 +83,11 @@ describe.skipIf(postgresBin === null)('a read that leaves a starved host', () =>
 
   beforeAll(async () => {
     const primary = await TestServer.create(['autovacuum = off'])
-    await primary.sql('CREATE TABLE visits AS SELECT 0 AS n')
+    await primary.sql(`CREATE TABLE visits AS SELECT 0 AS n;
+      CREATE FUNCTION set_tenant(name text) RETURNS text STABLE LANGUAGE plpgsql
+        AS $$ BEGIN RETURN set_config('app.tenant', name, false); END $$;
+      CREATE FUNCTION run(sql text) RETURNS text STABLE LANGUAGE plpgsql
+        AS $$ DECLARE value text; BEGIN EXECUTE sql INTO value; RETURN value; END $$`)
     const spare = await TestServer.replicaOf(primary)
     servers = { primary, spare, entry: await TestServer.replicaOf(primary) }
     folder = await mkdtemp(join(tmpdir(), 'reedbase-level-checks-'))
@@ -91,6 +96,8 @@ describe.skipIf(postgresBin === null)('a read that leaves a starved host', () =>
   beforeEach(() => {
     beforeCheck = async () => undefined
     vi.spyOn(LoadMonitor.prototype, 'isStarved').mockReturnValue(true)
+    // On a busy machine, even a round trip over loopback can take long enough to count as far.
+    vi.spyOn(ReadPositions.prototype, 'isPrimaryFar', 'get').mockReturnValue(false)
     const check = Reflect.get(LevelChecks.prototype, 'whenLevel')
     vi.spyOn(LevelChecks.prototype, 'whenLevel').mockImplementation(function (
       this: LevelChecks,
@@ -129,17 +136,33 @@ describe.skipIf(postgresBin === null)('a read that leaves a starved host', () =>
     expect(verdicts).toHaveLength(1)
   })
 
-  it('keeps its settings and its order if the client sends more before the read comes back', async () => {
-    const raw = await connect()
-    await raw.query("SET work_mem = '7MB'")
-    await until('a read that the peer has checked', () => raw.query(READ).then(() => verdicts[0]))
-    const n = await fallBehind()
-    verdicts.length = 0
-    beforeCheck = async () => raw.send(client.query('SHOW work_mem'))
-    raw.send(client.query(READ))
-    expect(rowsIn(await raw.until('ReadyForQuery', 2))).toEqual([row(n), 'DataRow 7MB'])
-    expect(verdicts).toEqual([false])
-  })
+  it.each([false, true])(
+    'keeps what stored code has set when its read comes back (pipelined: %s)',
+    async (isPipelined) => {
+      const raw = await connect()
+      const set = `SELECT set_tenant('${isPipelined}')`
+      await until('a call at the spare replica', async () => {
+        await raw.query(READ)
+        verdicts.length = 0
+        raw.send(
+          client.parse('SELECT run($1)'),
+          client.bind({ values: [set] }),
+          client.execute(),
+          client.sync(),
+        )
+        await raw.until('ReadyForQuery')
+        return verdicts[0]
+      })
+      const n = await fallBehind()
+      verdicts.length = 0
+      const show = async () => raw.send(client.query("SELECT current_setting('app.tenant')"))
+      if (isPipelined) beforeCheck = show
+      expect(rowsIn(await raw.query(READ))).toEqual([row(n)])
+      if (!isPipelined) await show()
+      expect(rowsIn(await raw.until('ReadyForQuery'))).toEqual([`DataRow ${isPipelined}`])
+      expect(verdicts).toEqual([false])
+    },
+  )
 
   it('is checked by its own node while the host has CPU to spare', async () => {
     const raw = await connect()

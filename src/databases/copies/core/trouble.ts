@@ -61,7 +61,8 @@ const WORDINGS: Readonly<Record<TroubleCode, Wording>> = {
   },
   'no-connection': {
     says: 'gives no connection',
-    nextStep: 'Close the connections of other programs there, or raise max_connections.',
+    nextStep:
+      'If its host has CPU to spare, close the connections of other programs there, or raise max_connections.',
   },
   damaged: {
     says: 'is damaged',

@@ -2,7 +2,10 @@ import { describe, expect, it, vi } from 'vitest'
 import type { ServerLink } from '../../../../src/engines/postgres/links/server-link.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
 import { ServedTunnels } from '../../../../src/databases/tunnels/served-tunnels.ts'
-import { PINNED_MAX, SLOTS } from '../../../../src/databases/tunnels/tunnel-slots.ts'
+import { Tunnel } from '../../../../src/databases/tunnels/tunnel.ts'
+import { WaitingSessions } from '../../../../src/databases/tunnels/waiting-sessions.ts'
+import { CodeReading } from '../../../../src/engines/postgres/links/code-reading.ts'
+import { PINNED_MAX, SLOTS, TunnelSlots } from '../../../../src/databases/tunnels/tunnel-slots.ts'
 import { Tunnels } from '../../../../src/databases/tunnels/tunnels.ts'
 import {
   MOVABLE_TUNNELS_PROTOCOL,
@@ -213,6 +216,25 @@ describe('a session with the PostgreSQL server of a peer', () => {
       link.write(Buffer.from('next'))
       await settle()
       expect([server.sent, events]).toEqual(['next', ['not level']])
+    })
+
+    it('drops a peer that gives back a read after it has begun to answer', async () => {
+      const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes: 1_000 })
+      const tunnel = new Tunnel(
+        { stream: a, isScarce: false },
+        { clock: new VirtualClock(), others: new WaitingSessions() },
+        () => undefined,
+      )
+      const [receiver, { signal }] = [new HeldReceiver(), new AbortController()]
+      const slot = await new TunnelSlots(() => undefined).acquire(signal)
+      const session = { receiver, slot, code: new CodeReading() }
+      const taking = tunnel.take({ database: 'sales', access: 'read' }, session, signal)
+      b.send(takenFrame({ id: 1, reported: new Map(), checksLevel: true }))
+      ;(await taking).writeIfLevel?.(Buffer.from('read'), '7/1')
+      b.send(tunnelFrame(TunnelKind.data, Buffer.from('row')))
+      b.send(tunnelFrame(TunnelKind.notLevel))
+      await settle()
+      expect([receiver.received, receiver.losses]).toEqual(['row', ['failed']])
     })
 
     it('cancels it only when the server has it', async () => {

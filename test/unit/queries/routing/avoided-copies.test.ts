@@ -12,7 +12,7 @@ const overdue: Trouble = { code: 'overdue', hereMs: 500 }
 const damaged: Trouble = { code: 'damaged', error: 'error 58P01' }
 
 /** The node `a` with its peers `b`, `c` and `d`, and a real record of reads. */
-function setUp() {
+function setUp({ isOverloaded = false } = {}) {
   const [clock, log] = [new VirtualClock(), createRecordingLog()]
   const record = new ReadRecord(parseRoutingOptions({}), () => true)
   const copies = new Map(
@@ -33,6 +33,7 @@ function setUp() {
     },
     copyAt: (id: string) => copies.get(id) ?? null,
     engineAt: () => undefined,
+    isOverloadedAt: () => false,
     kindAt: () => ({ otherSettings: [] }),
     candidates: peers,
     reads: {
@@ -46,6 +47,7 @@ function setUp() {
     databases: { names: () => names, get: () => database },
     readTimes: { recordOf: () => record },
     nameOf: (id) => id,
+    isOverloadedHere: () => isOverloaded,
     clock,
     log,
   })
@@ -91,6 +93,14 @@ describe('the copies that reads avoid', () => {
       expect.stringMatching(/^info Reads of shop are back at a, after \d+s\.$/),
     ])
     expect([avoided.list(), avoided.counters.slowHere]).toEqual([[], 0])
+  })
+
+  it('do not claim that reads are back at a host that is overloaded', () => {
+    const { log, answer, pass, leave } = setUp({ isOverloaded: true })
+    pass(5, () => answer('a'))
+    pass(5, leave('a', overdue))
+    pass(30, () => answer('a'))
+    expect(log.lines[1]).toMatch(/at a works again, after \d+s, but its host is overloaded\.$/)
   })
 
   it('do not include a slow copy that keeps its share of a flood', () => {

@@ -22,7 +22,11 @@ const serving = (...names: string[]) => ({
 describe('the consequence of an overload', () => {
   it.each<readonly [string, Parameters<typeof memberView>[1], string]>([
     ['is well', {}, 'a share of its reads goes to peers'],
-    ['is overloaded or far', { status: 'degraded' }, stays],
+    [
+      'is overloaded or far',
+      { status: 'degraded' },
+      'its peers are busy or far away, so only reads that they would answer much sooner go to them',
+    ],
     ['is failed', { state: 'failed', status: 'unhealthy' }, stays],
     ['is suspected', { state: 'suspect' }, stays],
     ['is denied', { denied: true }, stays],
