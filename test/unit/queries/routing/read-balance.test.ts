@@ -83,14 +83,20 @@ describe('the reads of sessions', () => {
     ['the choice of another strategy', { counts: [9, 0], strategy: 'locality' }, 'a,b'],
     ['a local copy with a core for each', { counts: [1, 0, 3], cores: 4, local: warm }, 'local'],
     [
-      'a short local queue while overloaded peers have long ones',
-      { counts: [10, 8, 1], cores: 1, a: hot, b: hot, local: { ...calm, ...hot, cpuWaitMs: 2 } },
-      'local-overloaded',
+      'a busy peer while an overloaded local copy has no free core',
+      { counts: [10, 8, 1], cores: 1, a: hot, b: hot, local: { ...calm, ...hot } },
+      'b',
     ],
     [
-      'an overloaded peer whose queue is shorter than the local one',
-      { counts: [10, 2, 8], cores: 1, a: hot, b: hot, local: { ...calm, ...hot } },
-      'b',
+      'a short queue at an overloaded local replica while the peers have long ones',
+      {
+        counts: [10, 8, 1],
+        cores: 1,
+        a: hot,
+        b: hot,
+        local: { ...calm, ...hot, role: 'replica', cpuWaitMs: 2 },
+      },
+      'local-overloaded',
     ],
     ['a peer once they wait for a core', { counts: [1, 0, 4], cores: 4, local: warm }, 'b,a'],
     [
@@ -110,7 +116,7 @@ describe('the reads of sessions', () => {
     ],
     [
       'crowded peers that have room, beside an overloaded local queue',
-      { counts: [5, 6, 7], cores: 2, local: { ...calm, ...hot } },
+      { counts: [20, 40, 2], cores: 2, local: { ...calm, ...hot } },
       'a,b',
     ],
     [

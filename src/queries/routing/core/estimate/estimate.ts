@@ -12,7 +12,7 @@ import type { Situation } from '../choice.ts'
 import { nearest } from '../strategies/nearest.ts'
 import type { AnswerEstimate, CopyView, PeerView } from '../types.ts'
 import type { Measured } from './measured.ts'
-import type { Pace } from '../record/pace-fit.ts'
+import { type Pace, timeBeside } from '../record/pace-fit.ts'
 
 export interface Estimated extends AnswerEstimate {
   readonly copy: CopyView
@@ -68,8 +68,8 @@ export function estimate(copy: CopyView, situation: Situation, measured: Measure
  *
  * - A read at a remote replica wakes the thread to fetch the log position that the read must see,
  *   unless the replica's node checks the read itself.
- * - A read at the local copy competes with the thread for the CPU. That delays each statement that
- *   is running at a peer twice: for its request and for its response.
+ * - A read at the local copy competes with the thread for the CPU. That delays statements at
+ *   the peers twice: for the request and for the response.
  */
 function cpuWaitMsAt(copy: CopyView, { local, peers }: Situation, measured: Measured): number {
   const { cpuWaitMs: eachMs = 0 } = local
@@ -78,22 +78,23 @@ function cpuWaitMsAt(copy: CopyView, { local, peers }: Situation, measured: Meas
     return fetchesPosition ? Math.max(eachMs, ownQuestionMs(peers(), measured)) : 0
   }
   if (eachMs === 0) return 0
-  return 2 * eachMs * activeAt(peers(), measured)
+  return 2 * eachMs * heldUpBy(local, peers(), measured)
 }
 
 /**
- * Returns how many of this node's statements are making progress at the peers. The statements that
- * only queue there need no CPU of this host meanwhile, and lose nothing if this node is slow.
+ * Returns how many of this node's statements at peers would be delayed by a read at the local copy.
+ * At a local replica, those are the running ones: a statement that queues at its peer loses nothing
+ * if this node is slow. A local primary delays all of them, because each needs its log position.
  */
-function activeAt(peers: readonly PeerView[], { statementsAt, paceAt }: Measured): number {
-  let active = 0
+function heldUpBy(local: CopyView, peers: readonly PeerView[], measured: Measured): number {
+  let heldUp = 0
   for (const { peerId } of peers) {
-    const { count } = statementsAt(peerId)
+    const { count } = measured.statementsAt(peerId)
     if (count === 0) continue
-    const { alone, perStatement } = paceAt(peerId)
-    active += (count * alone) / (alone + perStatement * (count - 1))
+    const pace = measured.paceAt(peerId)
+    heldUp += local.role === 'primary' ? count : (count * pace.alone) / timeBeside(count - 1, pace)
   }
-  return active
+  return heldUp
 }
 
 /**
@@ -146,9 +147,10 @@ function queueAt(
     for (const there of peers().map(({ peerId }) => statementsAt(peerId)))
       relayed += there.count + there.connecting
     // A relayed read counts by the share of its time that forwarding takes. On an overloaded host,
-    // each one that is running at a peer counts in full.
-    const share = Math.min(1, forwardMs / usualMs)
-    const all = count + Math.max(relayed * share, local.overloaded ? activeAt(peers(), measured) : 0)
+    // each one that a local read would delay counts in full.
+    const inFull = local.role === 'primary' ? relayed : heldUpBy(local, peers(), measured)
+    const byShare = relayed * Math.min(1, forwardMs / usualMs)
+    const all = count + Math.max(byShare, local.overloaded ? inFull : 0)
     forCpu = Math.max(perStatement * all, alone * ((all + 1) / fullCores - 1))
   }
   // Add the wait behind the sessions that need a connection. Each finished statement frees one.
