@@ -18,8 +18,8 @@ import { isSameTimeline, laterPosition } from '../../query-protocol/core/positio
 
 /**
  * After this time, the peer gives the read back. A shorter time would fail whenever the peer is
- * busy, and the forwarding node's own check would then have to wait for the same peer. After a longer
- * time, the forwarding node would blame the peer's replica for an overdue read.
+ * busy, and the forwarding node's own check would then have to wait for the same peer. After a
+ * longer time, the forwarding node would blame the peer's replica for an overdue read.
  */
 const CHECK_MS = 400
 /** After a peer has given a read back, the forwarding node checks reads itself for this long. */

@@ -39,7 +39,7 @@ export class OpenSessions {
   readonly #router: Router
   /** For each database, the time at which a session last moved to a shorter queue. */
   readonly #movedMs = new WeakMap<object, number>()
-  /** For each database, the time at which a session in a long queue last asked for a shorter one. */
+  /** For each database, when a session in a long queue last asked for a shorter one. */
   readonly #crowdAskedMs = new WeakMap<object, number>()
 
   constructor(deps: Deps, router: Router) {

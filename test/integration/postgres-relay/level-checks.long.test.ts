@@ -1,4 +1,4 @@
-/** Reads that leave a starved replica's node, and whose freshness the spare replica's node checks. */
+/** Reads that leave a starved replica's node, and that the spare replica's node checks. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -92,7 +92,7 @@ export class Cluster {
       messages: { product: membership.messages },
       tunnels: { served: { recheck: nothing } },
       load: {
-        monitor: { setReadyDatabases: nothing, strainFor: () => null },
+        monitor: { setReadyDatabases: nothing, isStarved: () => false },
         peers: { get: nothing },
         listeners: new Listeners(log),
         reportFrom: nothing,

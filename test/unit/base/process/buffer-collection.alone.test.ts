@@ -29,7 +29,8 @@ describe('buffersMade', () => {
 describe('collection', () => {
   it('frees buffers that nothing refers to', async () => {
     const collect = collection()
-    collect('minor')
+    // A minor collection does not free what a major one has marked, so none may be under way.
+    await Promise.resolve(collect('major'))
     const before = process.memoryUsage().arrayBuffers
     for (let i = 0; i < 20; i++) Buffer.allocUnsafeSlow(MIB)
     expect(process.memoryUsage().arrayBuffers - before).toBeGreaterThan(10 * MIB)
