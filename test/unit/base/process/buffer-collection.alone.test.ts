@@ -1,10 +1,6 @@
 import { execFileSync } from 'node:child_process'
-import { describe, expect, it, vi } from 'vitest'
-import {
-  buffersMade,
-  collectBuffersEarly,
-  collection,
-} from '../../../../src/base/process/buffer-collection.ts'
+import { describe, expect, it } from 'vitest'
+import { buffersMade, collectBuffersEarly } from '../../../../src/base/process/buffer-collection.ts'
 
 const MIB = 1 << 20
 
@@ -27,18 +23,24 @@ describe('buffersMade', () => {
 })
 
 describe('collection', () => {
-  it('frees buffers that nothing refers to', async () => {
-    const collect = collection()
-    // A minor collection does not free what a major one has marked, so none may be under way.
-    await Promise.resolve(collect('major'))
-    const before = process.memoryUsage().arrayBuffers
-    for (let i = 0; i < 20; i++) Buffer.allocUnsafeSlow(MIB)
-    expect(process.memoryUsage().arrayBuffers - before).toBeGreaterThan(10 * MIB)
-    collect('minor')
-    // The memory itself is given back on another thread.
-    await vi.waitFor(() =>
-      expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(4 * MIB),
-    )
+  it('frees buffers that nothing refers to', () => {
+    // The heap of a test runner may be due for a major collection, which keeps the buffers that are
+    // made while it runs. A new process is far from one.
+    const module = new URL('../../../../src/base/process/buffer-collection.ts', import.meta.url)
+    const script = `
+      const collect = (await import('${module.href}')).collection()
+      const usedMib = () => process.memoryUsage().arrayBuffers / ${MIB}
+      collect('minor')
+      const before = usedMib()
+      for (let i = 0; i < 12; i++) Buffer.allocUnsafeSlow(${MIB})
+      const made = usedMib() - before
+      collect('minor')
+      console.log(JSON.stringify([made, usedMib() - before]))`
+    const flags = ['--no-concurrent-array-buffer-sweeping', '--input-type=module']
+    const output = execFileSync(process.execPath, [...flags, '-e', script], { encoding: 'utf8' })
+    const [made, left] = JSON.parse(output) as [number, number]
+    expect(made).toBeGreaterThan(10)
+    expect(left).toBeLessThan(2)
   })
 
   it('leaves no gc behind, and V8 knows its flags', () => {
