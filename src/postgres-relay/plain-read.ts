@@ -8,7 +8,7 @@
  */
 // The global `Buffer` is a getter, which each use would call.
 import { Buffer } from 'node:buffer'
-import { DelegatedPermit, type Permit } from '../databases/copies/permit.ts'
+import { isDelegated, type Permit } from '../databases/copies/gate.ts'
 import { statementAt, textAt } from '../postgres-protocol/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../postgres-protocol/wire/message-splitter.ts'
 import { BackendMessage, FrontendMessage } from '../postgres-protocol/wire/message-types.ts'
@@ -90,8 +90,7 @@ export class PlainRead {
     this.#sentMs = clock.nowMs()
     if (backend.isOnReplica) watch.handleSentToReplica(this.#sentMs)
     if (routes.hasOtherCopies) rescue?.handleSent(this.#sentMs, this.request)
-    if (this.permit instanceof DelegatedPermit)
-      backend.writeIfLevel(this.request.messages, this.permit.history)
+    if (isDelegated(this.permit)) backend.writeIfLevel(this.request.messages, this.permit.history)
     else this.#exchange.write(this.request.messages)
   }
 

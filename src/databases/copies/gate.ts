@@ -17,7 +17,7 @@ import type { ReadPositions } from './read-positions.ts'
 import type { ReplicaProgress } from './replica-progress.ts'
 import type { SilentReplicas } from './silent-replicas.ts'
 
-export type { Demand, Permit }
+export type { DelegatedPermit, Demand, Permit }
 
 /** Longest wait of a read that cannot leave its replica, and the pause between two checks. */
 const CATCH_UP_MS = 10_000
@@ -35,6 +35,10 @@ export interface StandingDemand extends Demand {
 /** Each place that sends a statement to a copy calls this first. */
 export function assertPermit(permit: Permit | null, peerId: string): asserts permit is Permit {
   assert(permit?.isFor(peerId) === true, 'no statement reaches a copy without a permit')
+}
+
+export function isDelegated(permit: Permit | null): permit is DelegatedPermit {
+  return permit instanceof DelegatedPermit
 }
 
 /** The gate's source of the copies' positions. fresh-reads.ts implements it. */

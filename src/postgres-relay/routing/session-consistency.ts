@@ -10,12 +10,12 @@ import { ClientRecord } from '../../databases/copies/client-record.ts'
 import { permitAtPrimary } from '../../databases/copies/exemptions.ts'
 import {
   assertPermit,
+  type DelegatedPermit,
   type Demand,
   type Patience,
   type Permit,
   type StandingDemand,
 } from '../../databases/copies/gate.ts'
-import type { DelegatedPermit } from '../../databases/copies/permit.ts'
 import type { Database } from '../../databases/database.ts'
 import { positionIn } from '../../engines/postgres/server-positions.ts'
 import type { StatementKind } from '../../engines/postgres/statements/statement-kinds.ts'
