@@ -3,8 +3,9 @@
  * setback would need. It decides nothing about the place of a request.
  */
 import { guarded } from '../base/background.ts'
+import { assert } from '../base/core/assert.ts'
 import type { Clock } from '../base/time/clock.ts'
-import type { Permit } from '../databases/copies/gate.ts'
+import { isDelegated, type Permit } from '../databases/copies/gate.ts'
 import {
   IN_HOT_STANDBY,
   type LinkLoss,
@@ -269,6 +270,7 @@ export class Exchange implements LinkReceiver {
     if (this.delivery.losses === 0) this.#ties.handleSent(request, transaction, isInTransaction)
     if (sent.isEmpty) this.runs.outcome = 'done'
     this.delivery.handleSent()
+    assert(!isDelegated(permit), 'only a plain read is sent for the peer to check')
     consistency.admit(request, permit)
     const wantsPosition = consistency.wantsPosition && translator.isQuiet && !backend.isShared
     const end = wantsPosition ? endOf(messages, request.texts.run, isInTransaction) : null
