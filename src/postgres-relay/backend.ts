@@ -208,7 +208,10 @@ export class Backend {
     return this.link.write(due)
   }
 
-  /** A reset that is due would have to travel with the read, and could be given back with it. */
+  /**
+   * Whether the connection leads to a peer that can check the freshness of a read. False while a
+   * reset is still to be sent, because the peer might drop the reset together with the read.
+   */
   get canWriteIfLevel(): boolean {
     return this.link?.writeIfLevel !== undefined && this.reset === null && this.isOnStandby
   }

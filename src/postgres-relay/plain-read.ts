@@ -95,8 +95,8 @@ export class PlainRead {
   }
 
   /**
-   * Leaves the check out of the read's time. Otherwise the replica would seem slower than the
-   * primary, and routing would send the reads there.
+   * Subtracts the time of the peer's freshness check from the read's duration. Otherwise the
+   * replica would seem slower than the primary, and routing would send reads to the primary.
    */
   handleHeld(heldMs: number): void {
     this.#sentMs = Math.min(this.#sentMs + heldMs, this.#exchange.clock.nowMs())

@@ -13,7 +13,7 @@ import { isAtOrBefore, laterPosition } from '../../query-protocol/core/position.
 
 /**
  * Timeout for the WAL position of the primary or of a peer. After a timeout, the caller falls back
- * to asking the local server.
+ * to asking the local server. The timeout includes this node's own wait for a CPU, so it is long.
  */
 const ANSWER_MS = 250
 const TRY_AGAIN_MS = 500

@@ -61,7 +61,7 @@ export class ServedTunnel implements TunnelHandler {
   #isQuiet = true
   /** Whether another session waits for the connection. */
   #isWanted = false
-  /** Set while a read waits for the check of the replica. `cancels` have come meanwhile. */
+  /** Set while a read waits for its freshness check. Counts the cancel requests that wait too. */
   #held: { cancels: number } | null = null
   /** How long the running read was held back. It is sent with the answer, to save a wake-up. */
   #heldMs: number | null = null
@@ -108,7 +108,8 @@ export class ServedTunnel implements TunnelHandler {
   /** Holds a read back until the local replica is known to be level with the primary. */
   #handleIfLevel(body: Buffer, taken: TakeBody): void {
     const read = readIfLevel(body)
-    if (read === null || this.#held !== null) return this.#refuse('no valid read')
+    if (read === null || this.#held !== null)
+      return this.#refuse('the peer sent a malformed read, or a second read during a check')
     const held = (this.#held = { cancels: 0 })
     const arrivedMs = this.#deps.clock.nowMs()
     this.#isQuiet = false

@@ -90,7 +90,7 @@ export class TunnelLink implements ServerLink {
     return isOpen ? this.#sendIfLevel : undefined
   }
 
-  /** The one short read cannot fill the stream, so the session need not wait for a drain. */
+  /** Ignores backpressure, because a session sends only one short read at a time this way. */
   readonly #sendIfLevel = (messages: Buffer, history: string): void => {
     this.#mayComeBack = true
     if (!this.#isOver) this.#deps.stream.send(ifLevelFrame(messages, history))
@@ -98,7 +98,8 @@ export class TunnelLink implements ServerLink {
 
   /** @throws MeshError ERR_PROTOCOL unless the peer holds a read of this session */
   handleNotLevel(): void {
-    if (!this.#mayComeBack) throw new MeshError('ERR_PROTOCOL', 'the peer gave back no read')
+    if (!this.#mayComeBack)
+      throw new MeshError('ERR_PROTOCOL', 'the peer gave back a read that it did not hold')
     this.#mayComeBack = false
     this.receiver.handleNotLevel?.()
   }

@@ -60,7 +60,10 @@ async function stallOfCommits({ name, questions }: Database): Promise<string | n
   return standbys.isStalled ? `Commits of ${name} wait for a synchronous standby` : null
 }
 
-/** A primary that has stepped back may have taken writes before, which only its file has. */
+/**
+ * Reports a DuckDB file that is not served because a different node is the primary. The file may
+ * hold acknowledged writes that no other copy has.
+ */
 function unservedFile({ local }: Database): string[] {
   const stepBack = local?.engine instanceof ReplicatedEngine ? local.engine.replica.stepBack : null
   return stepBack?.isPermanent === true && stepBack.refusal !== null

@@ -194,7 +194,7 @@ export type Remedy =
   | 'move'
   /** The request has not run, and goes to another connection. */
   | 'resend'
-  /** The request has not reached the server. The session keeps its connection, and starts anew. */
+  /** The request has not reached the server, and is routed again. The connection stays open. */
   | 'retry'
   /** The read has no lasting effect. Its server stops it, and another copy gets it. */
   | 'leave'

@@ -11,7 +11,10 @@ import { endOfSession, FATE_REPORTS } from './lost-work.ts'
 import { CONFLICT_CODES } from './replica-answer.ts'
 import { isFatal } from './report.ts'
 
-/** The session waits on for its server, has left that server's answer, or ends with this error. */
+/**
+ * `stayed`: the session still waits for its server's answer. `left`: the session no longer waits
+ * for that answer. `end`: the session has to end, with this error if there is one.
+ */
 export type Recovery = 'stayed' | 'left' | { readonly end: ReportFields | null }
 
 export function recover(exchange: Exchange, incident: Incident): Recovery {
