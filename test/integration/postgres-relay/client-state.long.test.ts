@@ -195,14 +195,17 @@ describe.skipIf(postgresBin === null)('session state', () => {
 
     it('leaves a known process with its client after a pin, until others need it', async () => {
       const worker = await open(node)
-      const pid = await ask(worker, 'SELECT pg_backend_pid()')
-      await ask(worker, 'SELECT pg_advisory_lock(1)')
-      await ask(worker, 'SELECT pg_advisory_unlock(1)')
-      await ask(worker, 'SELECT 1')
-      // A connection that has passed on was reset.
-      const last = `SELECT query FROM pg_stat_activity WHERE pid = ${String(pid)}`
-      expect(await server.sql(last)).toBe('SELECT 1')
-      expect(await ask(worker, 'SELECT pg_backend_pid()')).toBe(pid)
+      // In this small pool, even a catalog query of the node needs the worker's connection.
+      await until('a round in which nobody else needs the connection', async () => {
+        const pid = await ask(worker, 'SELECT pg_backend_pid()')
+        await ask(worker, 'SELECT pg_advisory_lock(1)')
+        await ask(worker, 'SELECT pg_advisory_unlock(1)')
+        await ask(worker, 'SELECT 1')
+        // A connection that has passed on was reset.
+        const last = `SELECT query FROM pg_stat_activity WHERE pid = ${String(pid)}`
+        if ((await server.sql(last)) !== 'SELECT 1') return false
+        return (await ask(worker, 'SELECT pg_backend_pid()')) === pid
+      })
       expect(await ask(await open(node), 'SELECT 2')).toBe(2)
     })
 
