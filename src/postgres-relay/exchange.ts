@@ -74,8 +74,6 @@ export interface Incident {
 export interface ExchangeOwner extends RescueOwner {
   /** Takes the server's bytes during a plain read. Returns false if they are for the translator. */
   handlePlainData(chunk: Buffer): boolean
-  /** The replica's node has held a plain read back for this long, to check its freshness. */
-  handlePlainHeld(heldMs: number): void
   /** Returns false if the session goes on waiting for the server's answer. */
   handleSetback(incident: Incident): boolean
   /** The server has answered everything, and no transaction is open. */
@@ -344,8 +342,9 @@ export class Exchange implements LinkReceiver {
     this.tell(messages.take())
   }
 
-  handleData(received: Buffer): void {
+  handleData(received: Buffer, serverMs?: number): void {
     const { backend, sent } = this
+    this.runs.serverMs = serverMs
     const chunk = backend.reset?.isSent === true ? this.#afterReset(received) : received
     if (chunk === null || this.#owner.handlePlainData(chunk)) return
     const isFirst = !sent.isEmpty && !sent.isAnswered
@@ -560,10 +559,6 @@ export class Exchange implements LinkReceiver {
     this.#portal = null
     this.wake()
     return this.translator.handleLost()
-  }
-
-  handleHeld(heldMs: number): void {
-    this.#owner.handlePlainHeld(heldMs)
   }
 
   handleNotLevel(): void {

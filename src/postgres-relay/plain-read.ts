@@ -94,14 +94,6 @@ export class PlainRead {
     else this.#exchange.write(this.request.messages)
   }
 
-  /**
-   * Subtracts the time of the peer's freshness check from the read's duration. Otherwise the
-   * replica would seem slower than the primary, and routing would send reads to the primary.
-   */
-  handleHeld(heldMs: number): void {
-    this.#sentMs = Math.min(this.#sentMs + heldMs, this.#exchange.clock.nowMs())
-  }
-
   /** Passes the chunk on if it is the whole answer, with nothing but rows. Returns whether so. */
   handleData(chunk: Buffer): boolean {
     const { translator, backend, runs, watch, rescue } = this.#exchange

@@ -262,10 +262,6 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     return true
   }
 
-  handlePlainHeld(heldMs: number): void {
-    this.#facts.plainRead?.handleHeld(heldMs)
-  }
-
   /** Lets the general way take over a plain read. Whatever else happens calls this first. */
   leavePlainWay(): void {
     const read = this.#facts.plainRead

@@ -64,6 +64,8 @@ export class StatementRuns {
   outcome: BatchOutcome = 'done'
   /** The SQLSTATE of the last error. */
   code = ''
+  /** How long the server took for the answer that is being handled, if a peer has timed that. */
+  serverMs: number | undefined
 
   /** With null, nothing is recorded. */
   constructor(deps: StatementRunsDeps | null = null) {
@@ -274,7 +276,7 @@ export class StatementRuns {
     const nowMs = deps.clock.nowMs()
     run.durationMs = nowMs - Math.max(run.startedMs, this.#freeAtMs)
     this.#freeAtMs = nowMs
-    deps.observer.handleEnd(run, nowMs)
+    deps.observer.handleEnd(run, nowMs, this.serverMs)
   }
 
   /**
@@ -283,6 +285,7 @@ export class StatementRuns {
    */
   handleLost(code: string | null | undefined): void {
     const [run] = this.#waiting
+    this.serverMs = undefined
     this.#waiting.length = 0
     this.#sent = 0
     this.#ended = 0

@@ -120,6 +120,7 @@ export class FreshReads {
       positionAt,
       askCommitted: () => new Promise(deps.askCommitted),
       isSuperseded: (position) => this.positions.isSuperseded(position),
+      isStarved: deps.isStarved,
       clock,
     })
     this.gate = new Gate({ reads: this, copyAt: (peerId) => copies.copyAt(peerId), clock })

@@ -13,6 +13,8 @@ import { ReplicaProgress, type ReplicaProgressDeps } from './replica-progress.ts
 
 /** The time between two questions that no read waits for. */
 const ASK_EVERY_MS = 100
+/** The same on a host that is short of CPU, where a question costs as much as a forwarded read. */
+const ASK_EVERY_IF_STARVED_MS = 500
 /** A client that has read at more copies forgets the one that it left first. */
 const COPIES_MAX = 16
 /** A peer that is silent for this long may hang, and must not hold up reads elsewhere. */
@@ -26,6 +28,7 @@ export interface SeenStatesDeps extends ReplicaProgressDeps {
   /** The same for the primary. */
   readonly askCommitted: () => Promise<string | null>
   readonly isSuperseded: (position: string) => boolean
+  readonly isStarved?: (() => boolean) | undefined
   readonly clock: Clock
 }
 
@@ -114,10 +117,10 @@ export class SeenStates {
   }
 
   #askSoon(): void {
-    const { clock } = this.#deps
+    const { clock, isStarved } = this.#deps
     this.#timer ??= clock.setTimer(Math.max(0, this.#nextMs - clock.nowMs()), () => {
       this.#timer = null
-      this.#nextMs = clock.nowMs() + ASK_EVERY_MS
+      this.#nextMs = clock.nowMs() + (isStarved?.() ? ASK_EVERY_IF_STARVED_MS : ASK_EVERY_MS)
       for (const one of this.#unasked.values()) background(this.#positionOf(one))
     })
   }

@@ -16,12 +16,12 @@ import type { ByteStream } from '../../base/streams/streams.ts'
 import { closeWithFarSide } from '../../base/streams/stream-lifetime.ts'
 import {
   failureFrame,
-  heldFrame,
   readIfLevel,
   readTake,
   serverFrame,
   type TakeBody,
   takenFrame,
+  timedFrames,
   tunnelFrame,
   type TunnelHandler,
   TunnelKind,
@@ -63,8 +63,8 @@ export class ServedTunnel implements TunnelHandler {
   #isWanted = false
   /** Set while a read waits for its freshness check. Counts the cancel requests that wait too. */
   #held: { cancels: number } | null = null
-  /** How long the running read was held back. It is sent with the answer, to save a wake-up. */
-  #heldMs: number | null = null
+  /** When the server got the request that it works on; null if further messages have followed. */
+  #askedMs: number | null = null
 
   constructor(stream: ByteStream, deps: ServedTunnelDeps) {
     this.#deps = deps
@@ -101,6 +101,7 @@ export class ServedTunnel implements TunnelHandler {
     // Drop messages that the session sent before it learned of a loss.
     if (this.#taken === null) return
     if (this.#held !== null) return this.#refuse('data must not overtake a read that is held back')
+    this.#askedMs = this.#isQuiet ? this.#deps.clock.nowMs() : null
     this.#isQuiet = false
     if (this.#link?.write(bytes) === false) this.#stream.pause()
   }
@@ -111,18 +112,13 @@ export class ServedTunnel implements TunnelHandler {
     if (read === null || this.#held !== null)
       return this.#refuse('the peer sent a malformed read, or a second read during a check')
     const held = (this.#held = { cancels: 0 })
-    const arrivedMs = this.#deps.clock.nowMs()
     this.#isQuiet = false
     const finish = (isLevel: boolean): void => {
       if (this.#held !== held) return
       this.#held = null
-      if (isLevel) {
-        this.#heldMs = this.#deps.clock.nowMs() - arrivedMs
-        this.handleData(read.messages)
-      } else {
-        this.#isQuiet = true
-        this.#stream.send(tunnelFrame(TunnelKind.notLevel))
-      }
+      this.#isQuiet = true
+      if (isLevel) this.handleData(read.messages)
+      else this.#stream.send(tunnelFrame(TunnelKind.notLevel))
       for (; held.cancels > 0; held.cancels--) this.#handleCancel(taken)
     }
     this.#deps.whenLevel(taken.database, read.history, guarded(finish, this.#fail))
@@ -171,10 +167,13 @@ export class ServedTunnel implements TunnelHandler {
   readonly #receiver: LinkReceiver = {
     handleData: (chunk) => {
       if (this.#taken === null) return
-      if (this.#heldMs !== null) this.#stream.send(heldFrame(this.#heldMs))
-      this.#heldMs = null
       this.#isQuiet = endsWithReady(chunk)
-      if (this.#stream.send(tunnelFrame(TunnelKind.data, chunk))) return
+      const frames =
+        this.#isQuiet && this.#askedMs !== null
+          ? timedFrames(chunk, this.#deps.clock.nowMs() - this.#askedMs)
+          : tunnelFrame(TunnelKind.data, chunk)
+      if (this.#isQuiet) this.#askedMs = null
+      if (this.#stream.send(frames)) return
       this.#link?.pause()
       const resumed = this.#stream.drained().then(
         () => this.#link?.resume(),
@@ -212,7 +211,7 @@ export class ServedTunnel implements TunnelHandler {
 
   #free(): void {
     if (this.#taken === null) return
-    this.#taken = this.#held = this.#heldMs = null
+    this.#taken = this.#held = this.#askedMs = null
     this.#deps.handleFree()
   }
 

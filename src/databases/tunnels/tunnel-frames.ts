@@ -45,8 +45,8 @@ export const TunnelKind = {
   ifLevel: 11,
   /** The server has dropped that read. */
   notLevel: 12,
-  /** Comes before the answer to that read, and says how long the server has held the read back. */
-  held: 13,
+  /** Comes before the last data of an answer, and says how long PostgreSQL took for it. */
+  took: 13,
 } as const
 
 export interface TakeBody {
@@ -92,6 +92,7 @@ export interface TakenBody {
 type ServerBody = Pick<LinkState, 'allowsLongReads'>
 
 const HEAD_BYTES = 5
+const TIME_BYTES = 4
 const CONTROL_BYTES_MAX = 64 << 10
 
 export function tunnelFrame(kind: number, body: Uint8Array = new Uint8Array(0)): Buffer {
@@ -189,15 +190,21 @@ export function readIfLevel(
   return { messages: Buffer.from(body.subarray(end + 1)), history: body.toString('latin1', 0, end) }
 }
 
-/** The body is a time in microseconds, in four bytes. */
-export function heldFrame(heldMs: number): Buffer {
-  const body = Buffer.allocUnsafe(4)
-  body.writeUInt32BE(Math.min(Math.round(1000 * heldMs), 0xffff_ffff))
-  return tunnelFrame(TunnelKind.held, body)
+/** Returns a `took` frame with the time in microseconds, and a `data` frame with the messages. */
+export function timedFrames(messages: Buffer, serverMs: number): Buffer {
+  const dataAt = HEAD_BYTES + TIME_BYTES
+  const frames = Buffer.allocUnsafe(dataAt + HEAD_BYTES + messages.length)
+  frames[0] = TunnelKind.took
+  frames.writeUInt32BE(TIME_BYTES, 1)
+  frames.writeUInt32BE(Math.min(Math.round(1000 * serverMs), 0xffff_ffff), HEAD_BYTES)
+  frames[dataAt] = TunnelKind.data
+  frames.writeUInt32BE(messages.length, dataAt + 1)
+  frames.set(messages, dataAt + HEAD_BYTES)
+  return frames
 }
 
-export function readHeldMs(body: Buffer): number {
-  return body.length < 4 ? 0 : body.readUInt32BE() / 1000
+export function readTookMs(body: Buffer): number | undefined {
+  return body.length < TIME_BYTES ? undefined : body.readUInt32BE() / 1000
 }
 
 export function serverFrame({ allowsLongReads }: ServerBody): Buffer {

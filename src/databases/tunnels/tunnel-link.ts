@@ -49,6 +49,8 @@ export class TunnelLink implements ServerLink {
   isWanted: boolean
   /** A cancel request may be in flight, so the connection must not pass to another session. */
   isCancelled = false
+  /** How long the peer's server took for the current answer; undefined until the peer has said. */
+  serverMs: number | undefined
   /** Whether the peer has a read of `writeIfLevel`, and has not begun to answer it. */
   #mayComeBack = false
   #cancels: CancelBarrier | null = null
@@ -93,6 +95,7 @@ export class TunnelLink implements ServerLink {
   /** Ignores backpressure, because a session sends only one short read at a time this way. */
   readonly #sendIfLevel = (messages: Buffer, history: string): void => {
     this.#mayComeBack = true
+    this.serverMs = undefined
     if (!this.#isOver) this.#deps.stream.send(ifLevelFrame(messages, history))
   }
 
@@ -106,6 +109,7 @@ export class TunnelLink implements ServerLink {
 
   #send(messages: Buffer): boolean {
     const { stream } = this.#deps
+    this.serverMs = undefined
     if (stream.send(tunnelFrame(TunnelKind.data, messages))) return true
     const resumed = stream.drained().then(
       () => {
@@ -157,7 +161,7 @@ export class TunnelLink implements ServerLink {
     this.#mayComeBack = false
     const isAwaited = this.#unconfirmed.length > 0 && this.#deps.taken.confirmsCancel !== true
     if (isAwaited && bytes.includes(CANCELLED_FIELD)) this.handleCancelled()
-    this.receiver.handleData(bytes)
+    this.receiver.handleData(bytes, this.serverMs)
   }
 
   park(): void {

@@ -19,9 +19,9 @@ import type { Clock } from '../../base/time/clock.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import {
   readFailure,
-  readHeldMs,
   readServerBody,
   readTaken,
+  readTookMs,
   type TakeBody,
   type TakenBody,
   takeFrame,
@@ -149,11 +149,11 @@ export class Tunnel implements TunnelHandler, Asking {
   }
 
   handleControl(kind: number, body: Buffer): void {
-    if (kind === TunnelKind.taken) this.#handleTaken(readTaken(body))
+    if (kind === TunnelKind.took && this.#link !== null) this.#link.serverMs = readTookMs(body)
+    else if (kind === TunnelKind.taken) this.#handleTaken(readTaken(body))
     else if (kind === TunnelKind.failure) this.#handleFailure(readFailure(body))
     else if (kind === TunnelKind.wanted) this.#link?.handleWanted()
     else if (kind === TunnelKind.cancelled) this.#link?.handleCancelled()
-    else if (kind === TunnelKind.held) this.#link?.receiver.handleHeld?.(readHeldMs(body))
     else if (kind === TunnelKind.notLevel) this.#link?.handleNotLevel()
     else if (kind === TunnelKind.server && this.#link !== null)
       Object.assign(this.#link.state, readServerBody(body))

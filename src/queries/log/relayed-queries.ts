@@ -20,6 +20,8 @@ import type { CountedStatement } from './statement-costs.ts'
 
 /** Listeners get a record for this many statements a second, and sums for the rest. */
 export const REPORTED_PER_SECOND = 100
+/** The same while the node has to wait for a CPU. A record costs much more than a sum. */
+const REPORTED_IF_STARVED = 10
 /** A sum is reported as soon as it holds this many durations. */
 const SUMMED_MAX = 1_000
 
@@ -76,6 +78,8 @@ export interface RelayedQueriesDeps {
   readonly inFlightChanged: (inFlight: number) => void
   /** Returns the figures by which routing compares a node with the others. */
   readonly statementsAt: (peerId: string) => NodeStatements
+  /** Whether this node's own thread has to wait for a CPU. */
+  readonly isStarved: () => boolean
   /** Called for each statement, for routing to learn from it. */
   readonly onStatement?:
     | ((
@@ -109,6 +113,7 @@ export class RelayedQueries {
       },
       isHere: ({ executedBy }) => executedBy.peerId === this.#deps.self.peerId,
       statementsAt: this.#deps.statementsAt,
+      isStarved: this.#deps.isStarved,
       onStatement: this.#deps.onStatement,
       handleEnd: (query) => this.#handleEnd(query),
     })
@@ -130,7 +135,10 @@ export class RelayedQueries {
     else if (sql.length > LOGGED_SQL_CHARS_MAX) run.sql = startOf(sql)
     query.id = keep(query)
     query.isSlow = isSlow(query.database, { waitedMs: run.durationMs, rows: run.rows })
-    if (run.outcome === 'ok' && !query.isSlow && this.#reported >= REPORTED_PER_SECOND) {
+    const isSpent =
+      this.#reported >= REPORTED_PER_SECOND ||
+      (this.#reported >= REPORTED_IF_STARVED && this.#deps.isStarved())
+    if (run.outcome === 'ok' && !query.isSlow && isSpent) {
       this.#add(query)
       return
     }
@@ -162,7 +170,7 @@ export class RelayedQueries {
   }
 }
 
-interface FollowedDeps extends Pick<RelayedQueriesDeps, 'statementsAt' | 'onStatement'> {
+interface FollowedDeps extends Pick<RelayedQueriesDeps, 'statementsAt' | 'isStarved' | 'onStatement'> {
   readonly countRunning: (change: 1 | -1) => void
   readonly isHere: (route: RouteReport) => boolean
   readonly handleEnd: (query: RelayedQuery) => void
@@ -208,13 +216,20 @@ export class FollowedSession {
     this.#deps.handleEnd(new RelayedQuery({ database, rights, application, route: null }, run))
   }
 
-  handleEnd(run: StatementRun, endedMs?: number): void {
+  /**
+   * A node that waits for its CPU reads every answer late. By its own clock, all peers would seem
+   * to have queues, and sessions would keep moving, which costs yet more CPU. So such a node routes
+   * by `timedAtPeerMs`, the time that the peer has measured at its server.
+   */
+  handleEnd(run: StatementRun, endedMs?: number, timedAtPeerMs?: number): void {
     const { database, route, rights: caller, stayReason = null } = this.#session
     if (this.#busyAt !== null && route !== null) {
       const { sql, shapeKey, access, durationMs } = run
       const { peerId } = route.executedBy
       const running = Math.max(this.#runningAtStart, this.#busyAt.count)
-      addDuration(this.#busyAt, durationMs)
+      const isOwnTimeFalse = timedAtPeerMs !== undefined && this.#deps.isStarved()
+      const serverMs = isOwnTimeFalse ? Math.min(timedAtPeerMs, durationMs) : undefined
+      addDuration(this.#busyAt, serverMs ?? durationMs)
       const isRead = access === 'read'
       const statement = {
         database,
@@ -224,6 +239,7 @@ export class FollowedSession {
         caller,
         isRead,
         durationMs,
+        serverMs,
         running,
         endedMs,
       }

@@ -117,7 +117,7 @@ export interface ReviewDeps extends Pick<OpenSessions, 'splitOf'> {
     OpenSessions,
     'hasQueue' | 'isBusy' | 'isShortAway' | 'leavesQueue' | 'review'
   >
-  readonly readTimes: Pick<ReadTimes, 'troubleAt'>
+  readonly readTimes: Pick<ReadTimes, 'isStarved' | 'troubleAt'>
 }
 
 export class DatabaseReview {
@@ -223,7 +223,7 @@ export class DatabaseReview {
     const forMs = isShared ? (isForQueue ? QUEUE_MOVE_MS : roundMs) : roundMs * (1 + Math.random())
     const isPatient =
       stay === null &&
-      (isForQueue === true || isByChance === true) &&
+      (isForQueue === true || isByChance === true || this.#readTimes.isStarved) &&
       this.#sessions.isShortAway(reader, peerId)
     const verdict = {
       outcome,

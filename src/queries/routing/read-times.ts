@@ -47,6 +47,8 @@ export interface TimedStatement {
   readonly sql: string
   readonly isRead: boolean
   readonly durationMs: number
+  /** The time at the server alone. If it is given, routing uses it instead of `durationMs`. */
+  readonly serverMs?: number | undefined
   /**
    * The number of this node's statements that were running at the same server, including this one.
    */
@@ -127,7 +129,7 @@ export class ReadTimes {
 
   handleEnd(statement: TimedStatement): void {
     const { databases, selfPeerId, monitor, clock } = this.#deps
-    const { database: name, peerId, sql, isRead, durationMs, running } = statement
+    const { database: name, peerId, sql, isRead, durationMs, serverMs, running } = statement
     const database = databases.get(name)
     if (!database.hasOtherCopies || database.cluster !== null) return
     const copy = database.copyAt(peerId)
@@ -135,8 +137,7 @@ export class ReadTimes {
     const [record, outline] = [this.recordOf(database), outlineOf(sql)]
     if (!isRead) return record.statements.handleOther(outline)
     const [distanceMs, isLocal] = [copy.roundTripMs ?? 0, peerId === selfPeerId]
-    const { peakPercent, waitMs } = monitor.strain
-    const isStarved = (peakPercent ?? 0) >= STARVED_CPU_PERCENT || waitMs >= STARVED_WAIT_MS
+    const { isStarved } = this
     if (!isLocal) this.costs.handleForwarded()
     // Estimate the share of a core that the statement had: concurrent statements divide the cores.
     // A single short statement runs at full speed, even under a quota of less than one core.
@@ -145,11 +146,12 @@ export class ReadTimes {
       peerId,
       outline,
       // Subtract the network round trip, so that a distant copy does not look slow.
-      workMs: Math.max(0, durationMs - distanceMs),
+      workMs: serverMs ?? Math.max(0, durationMs - distanceMs),
       distanceMs,
       running,
       isHostIdle: isLocal && running > 1 && this.#isHostIdle,
       isStarved,
+      isLocal,
       costMs: isLocal
         ? this.costs.handleLocal(
             record.statements.add(outline),
@@ -158,6 +160,12 @@ export class ReadTimes {
           )
         : undefined,
     })
+  }
+
+  /** Whether this node's thread has to wait for a CPU, which adds to each time that it measures. */
+  get isStarved(): boolean {
+    const { peakPercent, waitMs } = this.#deps.monitor.strain
+    return (peakPercent ?? 0) >= STARVED_CPU_PERCENT || waitMs >= STARVED_WAIT_MS
   }
 
   /**

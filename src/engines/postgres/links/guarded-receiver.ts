@@ -9,16 +9,15 @@ import type { LinkReceiver } from './server-link.ts'
 export function guardedReceiver(receiver: LinkReceiver, end: Ending): LinkReceiver {
   return {
     // All callers of `guarded` share its code, which V8 therefore cannot fit to this frequent one.
-    handleData: (chunk) => {
+    handleData: (chunk, serverMs) => {
       try {
-        receiver.handleData(chunk)
+        receiver.handleData(chunk, serverMs)
       } catch (error) {
         reportUnexpected(error, end)
       }
     },
     handleDrained: guarded(() => receiver.handleDrained(), end),
     handleLost: guarded((loss) => receiver.handleLost(loss), end),
-    handleHeld: guarded((heldMs) => receiver.handleHeld?.(heldMs), end),
     handleNotLevel: guarded(() => receiver.handleNotLevel?.(), end),
     handleServerChange: guarded(() => receiver.handleServerChange?.(), end),
     handleUnexpected: end,

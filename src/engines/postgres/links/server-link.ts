@@ -113,8 +113,11 @@ export function serverVersionOf({ reported }: LinkState): number {
 }
 
 export interface LinkReceiver {
-  /** The bytes stay valid until the call returns. */
-  handleData(chunk: Buffer): void
+  /**
+   * The bytes stay valid until the call returns.
+   * @param serverMs how long the server took for this answer, if a peer has timed that
+   */
+  handleData(chunk: Buffer, serverMs?: number): void
   /** The server takes data again after `write` returned false. */
   handleDrained(): void
   handleLost(loss: LinkLoss): void
@@ -123,8 +126,6 @@ export interface LinkReceiver {
    * transactions without parking it, such as a session at another node.
    */
   handleWanted?(): void
-  /** The answer to `writeIfLevel` follows. The peer has held the read back for this long. */
-  handleHeld?(heldMs: number): void
   /** The peer has dropped the messages of `writeIfLevel`. The connection is as it was before. */
   handleNotLevel?(): void
   /** The link's `allowsLongReads` has changed. */

@@ -57,10 +57,11 @@ export class Paces {
   /**
    * Records a read that ran concurrently with `others` statements. `time` is its duration as a
    * multiple of the statement's usual time.
+   * @param isTypical false if the read's time says nothing about other copies
    */
-  add(age: number, peerId: string, others: number, time: number): void {
+  add(age: number, peerId: string, others: number, time: number, isTypical = true): void {
     this.#copies.get(peerId)?.fit.add(age, others, time)
-    this.#all.add(age, others, time)
+    if (isTypical) this.#all.add(age, others, time)
   }
 
   /** Drops a copy's measurements, so that a copy that has recovered counts as average again. */

@@ -50,6 +50,7 @@ export interface AnsweredRead {
   readonly isHostIdle?: boolean
   /** This node's host has no CPU to spare, which adds to the time of a read at any copy. */
   readonly isStarved?: boolean
+  readonly isLocal?: boolean
   /** The CPU time that the read has cost the local server, if that is known (host-costs.ts). */
   readonly costMs?: number | undefined
 }
@@ -210,8 +211,10 @@ export class ReadRecord {
     const run = { aloneMs, countedMs, isLate, costMs, isStarved }
     const newUsualMs = this.statements.handleRun(nowMs, age, outline, run)
     // A statement's first run says nothing about the copy's speed, as there is no usual time yet.
-    if (!isCold && usualMs !== Infinity)
-      paces.add(age, peerId, running - 1, (countedMs * queue) / newUsualMs)
+    if (isCold || usualMs === Infinity) return
+    // A peer that has answered few reads counts as average. It must not seem as slow as this host.
+    const isTypical = !(isStarved && read.isLocal === true)
+    paces.add(age, peerId, running - 1, (countedMs * queue) / newUsualMs, isTypical)
   }
 
   /**

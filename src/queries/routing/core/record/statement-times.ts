@@ -161,7 +161,7 @@ export class StatementTimes {
     if (runs === 0) return this.#anyCostMs < MESSAGES_OF_TRANSACTION * worthMs
     return localRuns.samplesAt(nowMs / COST_RUNS.halfLifeMs) < COST_RUNS.min - 1
       ? usual.mean < WORTH_TRYING_MS
-      : costMs < worthMs
+      : Math.min(costMs, usual.mean) < worthMs
   }
 
   /** Registers a statement that is not a read, such as BEGIN, without recording a time. */
