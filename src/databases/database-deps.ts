@@ -25,6 +25,8 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
    * above the database's threshold. A queue shows a surge at once, and the CPU usage after 0.7 s.
    */
   readonly isStarved?: (database: string) => boolean
+  /** Whether this node counts as overloaded, and not because of a drill. */
+  readonly isPressed?: () => boolean
   /** The health of a member for queries on a database, over the route that they take. */
   readonly statusOf: (member: Pick<Member, 'state' | 'signed'>, database: string) => PeerStatus
   /** The shortest recent round trip to a peer; undefined if it has not been measured. */

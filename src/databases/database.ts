@@ -92,6 +92,7 @@ export class Database {
       copies: this,
       hasRestarted: () => this.#hasRestarted,
       isStarved: () => deps.isStarved?.(name) === true,
+      isPressed: () => deps.isPressed?.() === true,
       isPrimaryOverloaded: () => this.isOverloadedAt(this.primary?.peerId ?? ''),
       askWritten: async () =>
         (await this.questions.position(this.primary?.peerId))?.position ?? null,

@@ -64,6 +64,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     defer: deps.defer,
     isInDrill: () => load.monitor.drill,
     isStarved: (database) => load.monitor.isStarved(database),
+    isPressed: () => load.monitor.isPressed,
     reportIntervalMs: options.loadIntervalMs,
     statusOf: (member, database) => {
       const route = latency.twoHop.routeTo(member.signed.record.peerId)

@@ -41,6 +41,8 @@ export interface FreshReadsDeps extends ReadPositionsDeps {
   readonly primaryCopy?: () => Copy | null
   /** Whether this host is short of CPU. */
   readonly isStarved?: () => boolean
+  /** Whether this node counts as overloaded, and not because of a drill. */
+  readonly isPressed?: () => boolean
   readonly isPrimaryOverloaded?: () => boolean
   /** Asks the primary how far it has written its log. Never rejects. */
   readonly askWritten?: () => Promise<string | null>
@@ -229,12 +231,13 @@ export class FreshReads {
 
   /**
    * Whether the node at `peerId` should check the freshness of a read that is forwarded to it. See
-   * level-checks.ts. That check asks the primary, so it is slower than this node's own check unless
-   * this host is short of CPU and the primary is near.
+   * level-checks.ts. That check asks the primary, so it pays only if the primary is near and this
+   * host has to save CPU. This node's own check would double what forwarding costs it.
    */
   mayDelegate(peerId: string, level: ReadLevel): boolean {
     if (!this.#leavesLocalReplica(peerId, level) || this.positions.isPrimaryFar) return false
-    if (this.#deps.isStarved?.() !== true || this.isLagging(peerId)) return false
+    const savesCpu = this.#deps.isPressed?.() === true || this.#deps.isStarved?.() === true
+    if (!savesCpu || this.isLagging(peerId)) return false
     return this.levelChecks.mayDelegate(peerId)
   }
 

@@ -151,7 +151,10 @@ export class Routes {
     const begins =
       mayBeBlock && this.#review.owner.local === null && texts()?.some(isBegin) === true
     this.#expected = begins ? this.#blockStatements : undefined
-    this.#costMs = this.#servers.readTimes.costMsOf(this.#deps.database, texts, this.#expected)
+    const last = this.#recent.get('read') ?? this.#route
+    const isAway = last?.access === 'read' && last.report.decision === 'forward'
+    const { database } = this.#deps
+    this.#costMs = this.#servers.readTimes.costMsOf(database, texts, this.#expected, !isAway)
   }
 
   /** Asks the database's review whether reads and writes need different servers now. */

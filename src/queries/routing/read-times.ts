@@ -33,7 +33,13 @@ export interface ReadTimesDeps {
   readonly databases: Pick<Databases, 'get'>
   readonly monitor: Pick<
     LoadMonitor,
-    'cores' | 'cpuPercent' | 'drill' | 'memoryPercent' | 'strain' | 'thresholdsFor'
+    | 'cores'
+    | 'cpuPercent'
+    | 'drill'
+    | 'isFilledByOthers'
+    | 'memoryPercent'
+    | 'strain'
+    | 'thresholdsFor'
   >
   readonly localView: (database: string) => LocalView
   readonly peerViews: (database: string) => readonly PeerView[]
@@ -90,9 +96,16 @@ export class ReadTimes {
   /**
    * Returns the usual duration of the longest of the statements, which tells routing whether moving
    * them pays off. Returns 0 if they are too cheap to move, and Infinity if their time is unknown.
-   * For a transaction that begins, `statements` is its expected number of statements.
+   * @param statements for a transaction that begins, its expected number of statements
+   * @param needsMove whether a session would have to leave the local copy. Short reads are worth
+   * that only while others fill the host: in a brief stall, the moves would cause an overload.
    */
-  costMsOf(name: string, texts: () => readonly string[] | null, statements?: number): number {
+  costMsOf(
+    name: string,
+    texts: () => readonly string[] | null,
+    statements?: number,
+    needsMove = false,
+  ): number {
     const database = this.#deps.databases.get(name)
     const times = this.#records.get(database)?.statements
     const all = times?.isEmpty === false ? texts() : null
@@ -101,13 +114,17 @@ export class ReadTimes {
     // A transaction cannot move once it runs at the primary, and may still run a long query. So
     // assume at least the time of the last long query, divided among its statements.
     let costMs = statements ? times.reportMs(nowMs) / statements : 0
+    const { forwardMs } = this.costs
+    const sparesMove = needsMove && !this.#deps.monitor.isFilledByOthers(name)
     for (const sql of all) {
       const outline = outlineOf(sql)
       const usualMs = times.usualMs(outline)
       const isCheap =
         local === null
           ? usualMs < SHORT_READ_MS
-          : local.engineKind === 'postgres' && times.isCheap(nowMs, outline, this.costs.forwardMs)
+          : local.engineKind === 'postgres' &&
+            ((sparesMove && times.isShorterThanMove(outline, forwardMs)) ||
+              times.isCheap(nowMs, outline, forwardMs))
       if (!isCheap) costMs = Math.max(costMs, usualMs)
     }
     return costMs
@@ -138,6 +155,8 @@ export class ReadTimes {
     if (!isRead) return record.statements.handleOther(outline)
     const [distanceMs, isLocal] = [copy.roundTripMs ?? 0, peerId === selfPeerId]
     const { isStarved } = this
+    // Subtract the network round trip, so that a distant copy does not look slow.
+    const ownMs = Math.max(0, durationMs - distanceMs)
     if (!isLocal) this.costs.handleForwarded()
     // Estimate the share of a core that the statement had: concurrent statements divide the cores.
     // A single short statement runs at full speed, even under a quota of less than one core.
@@ -145,8 +164,8 @@ export class ReadTimes {
     record.handleAnswer(statement.endedMs ?? clock.nowMs(), {
       peerId,
       outline,
-      // Subtract the network round trip, so that a distant copy does not look slow.
-      workMs: serverMs ?? Math.max(0, durationMs - distanceMs),
+      workMs: serverMs ?? ownMs,
+      ownMs,
       distanceMs,
       running,
       isHostIdle: isLocal && running > 1 && this.#isHostIdle,

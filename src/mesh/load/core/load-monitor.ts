@@ -74,6 +74,9 @@ export interface DatabaseLoad {
   readonly thresholds: LoadThresholds
 }
 
+/** Above this share of the CPU in use, the node itself is what fills its host. */
+const OWN_SHARE_MAX = 2 / 3
+
 type Deadline = 'publish' | 'drill-end'
 
 /** The thresholds that one database overrides, and the `LoadJudge` that applies them. */
@@ -248,6 +251,17 @@ export class LoadMonitor {
     const hasQueue = this.inFlight > queuedPerCore * Math.ceil(this.#cores)
     if (hasQueue || this.strainFor(database) !== null) return true
     return this.#drill === null && this.cpuPercent > this.thresholdsFor(database).cpuPercent
+  }
+
+  /**
+   * Whether the CPU is above the database's threshold now, and a good part of it goes to other
+   * processes than the node. Otherwise forwarding, which is work for the node, frees little CPU.
+   */
+  isFilledByOthers(database: string): boolean {
+    const { peakPercent, meanPercent, ownCores } = this.strain
+    const percent = peakPercent === null ? this.cpuPercent : meanPercent
+    if (percent < this.thresholdsFor(database).cpuPercent) return false
+    return ownCores < (OWN_SHARE_MAX * this.#cores * percent) / 100
   }
 
   /** Whether the node is overloaded by real load. Always false during a drill. */

@@ -16,31 +16,43 @@ export interface Glance {
   readonly cpuPercent: number
   /** The mean time that this thread has waited for a CPU after it woke; null if unknown. */
   readonly waitMs: number | null
+  /** The cores that the node's own process has used. Default: 0. */
+  readonly ownCores?: number
 }
 
 export class Strain {
   readonly #percents: number[] = []
+  readonly #ownCores: number[] = []
   /** The lowest CPU usage among the samples of the last 0.7 s; 0 until there are four samples. */
   leastPercent = 0
   meanPercent = 0
   /** The highest CPU usage among the samples of the last 0.7 s; null if there is no sample. */
   peakPercent: number | null = null
+  /** The cores that the node's own process has used during these samples. */
+  ownCores = 0
   /** Moving mean of the time that the node's thread waits for a CPU each time it wakes up. */
   waitMs = 0
 
-  handleGlance({ cpuPercent, waitMs }: Glance): void {
+  handleGlance({ cpuPercent, waitMs, ownCores = 0 }: Glance): void {
     const percents = this.#percents
     if (percents.push(cpuPercent) > GLANCES) percents.shift()
     this.leastPercent = percents.length < GLANCES ? 0 : Math.min(...percents)
     // The kernel accounts cgroup CPU time late, so one sample may be well above or below 100 %.
-    this.meanPercent = Math.min(100, percents.reduce((sum, one) => sum + one) / percents.length)
+    this.meanPercent = Math.min(100, meanOf(percents))
     this.peakPercent = Math.max(...percents)
+    if (this.#ownCores.push(ownCores) > GLANCES) this.#ownCores.shift()
+    this.ownCores = meanOf(this.#ownCores)
     if (waitMs !== null) this.waitMs += (waitMs - this.waitMs) / WAIT_GLANCES
   }
 
   /** Forgets all CPU samples. Called when sampling stops or was interrupted. */
   clear(): void {
     this.#percents.length = this.leastPercent = this.meanPercent = this.waitMs = 0
+    this.#ownCores.length = this.ownCores = 0
     this.peakPercent = null
   }
+}
+
+function meanOf(values: readonly number[]): number {
+  return values.reduce((sum, one) => sum + one) / values.length
 }

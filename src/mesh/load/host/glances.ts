@@ -12,6 +12,8 @@ export interface GlanceSources {
   /** Returns the cgroup CPU quotas that the last full load reading found. */
   readonly quotas: () => readonly CpuQuota[]
   readonly nowMs: () => number
+  /** Returns the CPU time that this process has used so far. */
+  readonly ownUs?: () => number
   /** Returns the text of /proc/thread-self/schedstat; null if the system has none. */
   readonly schedule?: () => string | null
 }
@@ -20,6 +22,7 @@ interface Counters {
   readonly atMs: number
   readonly hostCpu: CpuTicks
   readonly usedUs: ReadonlyMap<string, number | null>
+  readonly ownUs: number
   readonly waitedNs: number
   readonly runs: number
 }
@@ -33,6 +36,7 @@ const PAUSE_MS = 1_000
  */
 export function glanceReader(sources: GlanceSources): () => Glance | null {
   const { quotas, nowMs, schedule = () => readPseudoFile('/proc/thread-self/schedstat') } = sources
+  const { ownUs = processUs } = sources
   let before: Counters | null = null
   return () => {
     const [, waitedNs = NaN, runs = NaN] = schedule()?.split(' ').map(Number) ?? []
@@ -41,6 +45,7 @@ export function glanceReader(sources: GlanceSources): () => Glance | null {
       atMs: nowMs(),
       hostCpu: listed.total === 0 && process.platform !== 'linux' ? ticksOfCpus() : listed,
       usedUs: new Map(quotas().map(({ path, usageFile = '' }) => [path, readUsedUs(usageFile)])),
+      ownUs: ownUs(),
       waitedNs,
       runs,
     }
@@ -55,6 +60,12 @@ export function glanceReader(sources: GlanceSources): () => Glance | null {
     return {
       cpuPercent: Math.max(busyPercent(last.hostCpu, after.hostCpu) ?? 0, ...ofQuotas),
       waitMs: runs > last.runs ? (waitedNs - last.waitedNs) / (runs - last.runs) / 1e6 : null,
+      ownCores: (after.ownUs - last.ownUs) / elapsedUs,
     }
   }
+}
+
+function processUs(): number {
+  const { user, system } = process.cpuUsage()
+  return user + system
 }

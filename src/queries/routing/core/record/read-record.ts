@@ -43,6 +43,8 @@ export interface AnsweredRead {
   readonly outline: string
   /** The time of the read without its round trip. */
   readonly workMs: number
+  /** The same by this node's own clock, if `workMs` was measured at the peer. */
+  readonly ownMs?: number
   readonly distanceMs: number
   /** The number of this node's statements that were running at the copy, including this one. */
   readonly running: number
@@ -65,6 +67,8 @@ export interface Departure extends Trouble {
  * load does not explain the slowness, and that a different copy could take the reads.
  */
 export type MaySuspect = (peerId: string, sign: Sign) => boolean
+
+type Answer = Parameters<CopyHealth['handleAnswerElsewhere']>[1]
 
 interface Copy {
   readonly health: CopyHealth
@@ -196,8 +200,11 @@ export class ReadRecord {
     // statements, so they must not raise a suspicion against those copies.
     const isCompared = this.unwell.size > 0 && this.#hasSuspect(nowMs)
     if (this.unwell.size > 0) {
-      const answer = { outline, startedMs: nowMs - workMs, workMs, aloneMs, distanceMs }
-      if (!this.#handleAnswerWhileUnwell(nowMs, peerId, answer, usualMs)) return
+      const { ownMs = workMs } = read
+      const answer = { outline, startedMs: nowMs - ownMs, workMs, aloneMs, distanceMs }
+      // A suspect is compared by this node's clock, or the node's own stall would count against it.
+      const asCompared = { ...answer, workMs: ownMs, aloneMs: Math.max(WORK_MS_MIN, ownMs / queue) }
+      if (!this.#handleAnswerWhileUnwell(nowMs, peerId, answer, asCompared, usualMs)) return
     }
     const lateRatio = known?.lateRatio ?? 0
     const sign =
@@ -224,14 +231,15 @@ export class ReadRecord {
   #handleAnswerWhileUnwell(
     nowMs: number,
     peerId: string,
-    answer: Parameters<CopyHealth['handleAnswerElsewhere']>[1],
+    answer: Answer,
+    asCompared: Answer,
     usualMs: number,
   ): boolean {
     const own = this.healthOf(nowMs, peerId)
     if (own === undefined || own.state === 'recovering') {
       own?.handleAnswer(nowMs, answer, usualMs)
       for (const other of [...this.unwell.keys()])
-        if (other !== peerId) this.healthOf(nowMs, other)?.handleAnswerElsewhere(nowMs, answer)
+        if (other !== peerId) this.healthOf(nowMs, other)?.handleAnswerElsewhere(nowMs, asCompared)
       return true
     }
     own.handleAnswer(nowMs, answer, usualMs)

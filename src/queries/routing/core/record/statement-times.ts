@@ -40,6 +40,8 @@ const WORTH_TRYING_MS = 10
  * node spends the rest in either case, because it also relays reads to the local server.
  */
 const ADDED_RATIO = 2 / 3
+/** To move a session to a different copy costs the node about as much as to forward this many reads. */
+const READS_PER_MOVE = 10
 /**
  * A host that is short of CPU adds up to this much to each time that the node measures. Such delays
  * do not update a statement's usual time. Otherwise short reads would be taken for long reads,
@@ -150,6 +152,7 @@ export class StatementTimes {
    *
    * - A statement that has never been seen is not cheap, since it may be a heavy ad hoc query.
    * - A short statement counts as cheap until its cost is measured, which needs local runs.
+   * - The measured cost may include other programs' work, so the statement's usual time caps it.
    * - A statement that is not a read, such as BEGIN, is judged by the cost of an average read,
    *   because any read may follow it.
    */
@@ -162,6 +165,11 @@ export class StatementTimes {
     return localRuns.samplesAt(nowMs / COST_RUNS.halfLifeMs) < COST_RUNS.min - 1
       ? usual.mean < WORTH_TRYING_MS
       : Math.min(costMs, usual.mean) < worthMs
+  }
+
+  /** Whether a statement is known to take less time than the node needs to move a session. */
+  isShorterThanMove(outline: string, forwardMs: number): boolean {
+    return this.#statements.has(outline) && this.usualMs(outline) < READS_PER_MOVE * forwardMs
   }
 
   /** Registers a statement that is not a read, such as BEGIN, without recording a time. */
