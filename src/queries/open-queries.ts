@@ -150,7 +150,7 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
       onEnd: onQuery,
       onSlow: (query, request) => slowQueries.handleSlow(query, request),
       statementsAt: balance.at,
-      isStarved: () => routing.readTimes.isStarved,
+      isShortOfCpu: () => routing.readTimes.isStarved || load.monitor.isPressed,
       onStatement: (statement, decision, stay) => {
         const { database, peerId, isRead, endedMs } = statement
         routing.readTimes.handleEnd(statement)

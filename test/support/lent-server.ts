@@ -98,8 +98,10 @@ export class HeldReceiver implements LinkReceiver {
   received = ''
   drained = 0
   readonly losses: string[] = []
+  readonly serverTimesMs: Array<number | undefined> = []
 
-  handleData(chunk: Buffer): void {
+  handleData(chunk: Buffer, serverMs?: number): void {
+    this.serverTimesMs.push(serverMs)
     this.received += chunk.toString('latin1')
   }
 

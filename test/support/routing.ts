@@ -104,6 +104,11 @@ export function testRouter({
   const monitor = {
     ...{ cores: 1, memoryPercent: 0, thresholdsFor: () => ({ memoryPercent: 90 }) },
     ...{ drill: local.isInDrill, strain: { waitMs: local.cpuWaitMs ?? 0 } },
+    ...{
+      cpuPercent: local.cpuPercent,
+      mayStallItself: false,
+      isFilledByOthers: () => local.overloaded,
+    },
   }
   const byName = new StrategySet({ random: createRandom(1) })
   const deps = {
@@ -119,5 +124,5 @@ export function testRouter({
     random: () => 0,
     ...given,
   }
-  return { ...deps, router: new Router(deps) }
+  return { ...deps, monitor, router: new Router(deps) }
 }

@@ -142,6 +142,7 @@ export class LoadDriver {
     const goesOn = this.#glancesLeft-- > 0
     if (glance !== null && goesOn) monitor.strain.handleGlance(glance)
     else monitor.strain.clear()
+    monitor.strain.isAwaited = glance === null && goesOn && probe.glance !== undefined
     if (goesOn) this.#glanceTimer = clock.setTimer(GLANCE_MS, this.#glance)
   }
 

@@ -74,7 +74,7 @@ export interface Target {
 export interface ServerTargetsDeps {
   readonly databases: Pick<Databases, 'get'>
   readonly placement: Pick<Placement, 'connect' | 'openSessions' | 'rescues'>
-  readonly readTimes: Pick<ReadTimes, 'costMsOf' | 'isPrimaryFar' | 'troubleAt'>
+  readonly readTimes: Pick<ReadTimes, 'costMsOf' | 'isPrimaryFar' | 'isStarved' | 'troubleAt'>
   /** Classifies statements for databases without a local server. */
   readonly classifier: Pick<StatementClassifier, 'kindsOf'>
   readonly refusals: Pick<PeerRefusals, 'handleRefusal'>

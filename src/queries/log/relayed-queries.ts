@@ -20,8 +20,6 @@ import type { CountedStatement } from './statement-costs.ts'
 
 /** Listeners get a record for this many statements a second, and sums for the rest. */
 export const REPORTED_PER_SECOND = 100
-/** The same while the node has to wait for a CPU. A record costs much more than a sum. */
-const REPORTED_IF_STARVED = 10
 /** A sum is reported as soon as it holds this many durations. */
 const SUMMED_MAX = 1_000
 
@@ -78,8 +76,8 @@ export interface RelayedQueriesDeps {
   readonly inFlightChanged: (inFlight: number) => void
   /** Returns the figures by which routing compares a node with the others. */
   readonly statementsAt: (peerId: string) => NodeStatements
-  /** Whether this node's own thread has to wait for a CPU. */
-  readonly isStarved: () => boolean
+  /** Whether this node's thread has to wait for a CPU, or its host is overloaded. */
+  readonly isShortOfCpu: () => boolean
   /** Called for each statement, for routing to learn from it. */
   readonly onStatement?:
     | ((
@@ -113,7 +111,7 @@ export class RelayedQueries {
       },
       isHere: ({ executedBy }) => executedBy.peerId === this.#deps.self.peerId,
       statementsAt: this.#deps.statementsAt,
-      isStarved: this.#deps.isStarved,
+      isShortOfCpu: this.#deps.isShortOfCpu,
       onStatement: this.#deps.onStatement,
       handleEnd: (query) => this.#handleEnd(query),
     })
@@ -135,10 +133,7 @@ export class RelayedQueries {
     else if (sql.length > LOGGED_SQL_CHARS_MAX) run.sql = startOf(sql)
     query.id = keep(query)
     query.isSlow = isSlow(query.database, { waitedMs: run.durationMs, rows: run.rows })
-    const isSpent =
-      this.#reported >= REPORTED_PER_SECOND ||
-      (this.#reported >= REPORTED_IF_STARVED && this.#deps.isStarved())
-    if (run.outcome === 'ok' && !query.isSlow && isSpent) {
+    if (run.outcome === 'ok' && !query.isSlow && this.#reported >= REPORTED_PER_SECOND) {
       this.#add(query)
       return
     }
@@ -170,7 +165,10 @@ export class RelayedQueries {
   }
 }
 
-interface FollowedDeps extends Pick<RelayedQueriesDeps, 'statementsAt' | 'isStarved' | 'onStatement'> {
+interface FollowedDeps extends Pick<
+  RelayedQueriesDeps,
+  'statementsAt' | 'isShortOfCpu' | 'onStatement'
+> {
   readonly countRunning: (change: 1 | -1) => void
   readonly isHere: (route: RouteReport) => boolean
   readonly handleEnd: (query: RelayedQuery) => void
@@ -227,8 +225,8 @@ export class FollowedSession {
       const { sql, shapeKey, access, durationMs } = run
       const { peerId } = route.executedBy
       const running = Math.max(this.#runningAtStart, this.#busyAt.count)
-      const isOwnTimeFalse = timedAtPeerMs !== undefined && this.#deps.isStarved()
-      const serverMs = isOwnTimeFalse ? Math.min(timedAtPeerMs, durationMs) : undefined
+      const usesPeerTime = timedAtPeerMs !== undefined && this.#deps.isShortOfCpu()
+      const serverMs = usesPeerTime ? Math.min(timedAtPeerMs, durationMs) : undefined
       addDuration(this.#busyAt, serverMs ?? durationMs)
       const isRead = access === 'read'
       const statement = {

@@ -37,6 +37,7 @@ export interface ReadTimesDeps {
     | 'cpuPercent'
     | 'drill'
     | 'isFilledByOthers'
+    | 'mayStallItself'
     | 'memoryPercent'
     | 'strain'
     | 'thresholdsFor'
@@ -123,7 +124,7 @@ export class ReadTimes {
         local === null
           ? usualMs < SHORT_READ_MS
           : local.engineKind === 'postgres' &&
-            ((sparesMove && times.isShorterThanMove(outline, forwardMs)) ||
+            ((sparesMove && times.isCheaperThanMove(outline, forwardMs)) ||
               times.isCheap(nowMs, outline, forwardMs))
       if (!isCheap) costMs = Math.max(costMs, usualMs)
     }
@@ -204,6 +205,7 @@ export class ReadTimes {
     // Do not suspect an overloaded copy of being sick: its load explains why it is slow.
     if (suspect === undefined || suspect.overloaded || (suspect === local && local.strain))
       return false
+    if (suspect === local && this.#deps.monitor.mayStallItself) return false
     // Do not suspect a peer if the speed of a different peer is known. The response-time estimates
     // then already give the slower peer fewer reads.
     const record = this.recordOf(database)

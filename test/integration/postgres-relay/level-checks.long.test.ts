@@ -164,6 +164,15 @@ describe.skipIf(postgresBin === null)('a read that leaves a starved host', () =>
     },
   )
 
+  it('is checked by the peer until an overload has ended', async () => {
+    const raw = await connect()
+    vi.spyOn(LoadMonitor.prototype, 'isStarved').mockReturnValue(false)
+    vi.spyOn(LoadMonitor.prototype, 'isPressed', 'get').mockReturnValue(true)
+    const n = await fallBehind()
+    expect(rowsIn(await raw.query(READ))).toEqual([row(n)])
+    expect(verdicts).toEqual([false])
+  })
+
   it('is checked by its own node while the host has CPU to spare', async () => {
     const raw = await connect()
     vi.spyOn(LoadMonitor.prototype, 'isStarved').mockReturnValue(false)

@@ -5,9 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import pg from 'pg'
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import { connect, createNode, type NodeSettings } from '../../../src/index.ts'
+import { HostCosts } from '../../../src/queries/routing/core/record/host-costs.ts'
 import { collect } from '../../support/collect.ts'
 import { freePort } from '../../support/processes/free-port.ts'
 import { until } from '../../support/processes/nodes.ts'
@@ -117,6 +118,7 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
   })
   afterEach(async () => {
     seeds = []
+    vi.restoreAllMocks()
     for (const end of endings.splice(0).reverse()) await end()
   })
   afterAll(async () => {
@@ -216,6 +218,8 @@ describe.skipIf(postgresBin === null)('reads of an application', () => {
   })
 
   it('stay under real load if they are cheap, and move in a drill', async () => {
+    // The work of other tests would be measured as the cost of a read.
+    vi.spyOn(HostCosts.prototype, 'handleLocal').mockReturnValue(undefined)
     const first = await start(primary.url(), {
       cpuThreshold: 1,
       overloadLeaveMargin: 0,

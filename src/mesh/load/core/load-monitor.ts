@@ -258,10 +258,26 @@ export class LoadMonitor {
    * processes than the node. Otherwise forwarding, which is work for the node, frees little CPU.
    */
   isFilledByOthers(database: string): boolean {
-    const { peakPercent, meanPercent, ownCores } = this.strain
+    const { peakPercent, meanPercent } = this.strain
     const percent = peakPercent === null ? this.cpuPercent : meanPercent
-    if (percent < this.thresholdsFor(database).cpuPercent) return false
-    return ownCores < (OWN_SHARE_MAX * this.#cores * percent) / 100
+    return percent >= this.thresholdsFor(database).cpuPercent && !this.#isMainUser
+  }
+
+  /**
+   * Whether the node's own work may be what delays its reads now: it fills the host, or a burst of
+   * statements has come before the first quick CPU sample.
+   */
+  get mayStallItself(): boolean {
+    if (this.#drill !== null) return false
+    const { isAwaited, peakPercent } = this.strain
+    if (isAwaited) return this.inFlight > 1
+    return (peakPercent ?? 0) > this.options.cpuPercent && this.#isMainUser
+  }
+
+  /** Whether the node's process has used most of the CPU time in the latest quick samples. */
+  get #isMainUser(): boolean {
+    const { ownCores, meanPercent } = this.strain
+    return ownCores > (OWN_SHARE_MAX * this.#cores * meanPercent) / 100
   }
 
   /** Whether the node is overloaded by real load. Always false during a drill. */

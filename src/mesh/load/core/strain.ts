@@ -23,6 +23,8 @@ export interface Glance {
 export class Strain {
   readonly #percents: number[] = []
   readonly #ownCores: number[] = []
+  /** True while the first sample after a pause is being taken. The driver sets it. */
+  isAwaited = false
   /** The lowest CPU usage among the samples of the last 0.7 s; 0 until there are four samples. */
   leastPercent = 0
   meanPercent = 0

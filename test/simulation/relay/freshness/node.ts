@@ -215,7 +215,14 @@ export async function startNode(around: Surroundings) {
     },
   }
   const thresholdsFor = () => ({ memoryPercent: 90 })
-  const monitor = { cores: 8, memoryPercent: 0, strain: { waitMs: 0 }, thresholdsFor }
+  const isFilledByOthers = () => true
+  const monitor = {
+    cores: 8,
+    memoryPercent: 0,
+    strain: { waitMs: 0 },
+    thresholdsFor,
+    isFilledByOthers,
+  }
   const readTimes = new ReadTimes({ ...views, monitor: monitor as never, options: ROUTING })
   const [byName, retryBudget] = [new StrategySet({ random }), new RetryBudget()]
   const partitions = { allows: () => true, refusalOf: () => null }

@@ -6,7 +6,7 @@ import { VirtualClock } from '../../../support/clock.ts'
 const NEVER = new Promise<never>(() => undefined)
 
 /** A copy without a position hangs. */
-function setUp(positions: Record<string, number>, lost = '') {
+function setUp(positions: Record<string, number>, lost = '', isStarved = false) {
   const clock = new VirtualClock()
   const asked: string[] = []
   const positionAt = (peerId: string) => {
@@ -18,6 +18,7 @@ function setUp(positions: Record<string, number>, lost = '') {
     askCommitted: () => positionAt('primary'),
     ask: (peerId, position) => Promise.resolve((positions[peerId] ?? 0) >= Number(position)),
     isSuperseded: (position) => position === lost,
+    isStarved: () => isStarved,
     clock,
   })
   return { clock, asked, states, client: new ClientRecord() }
@@ -37,13 +38,16 @@ it('compares a copy with the state soon after the read, not with a later one', a
   expect(await states.isMissingAt(client, 'local')).toBe(true)
 })
 
-it('asks ten times a second for clients that stay with their peer', async () => {
-  const { clock, asked, states, client } = setUp({ peer: 1 })
+it.each([
+  [10, false],
+  [2, true],
+])('asks %d times a second for clients that stay with their peer', async (times, isStarved) => {
+  const { clock, asked, states, client } = setUp({ peer: 1 }, '', isStarved)
   for (let ms = 0; ms < 950; ms++) {
     states.handleRead(client, 'peer')
     await clock.pass(1)
   }
-  expect(asked).toHaveLength(10)
+  expect(asked).toHaveLength(times)
   expect(states.isKnownAt(client, 'peer')).toBe(true)
 })
 

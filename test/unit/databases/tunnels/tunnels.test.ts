@@ -177,16 +177,36 @@ describe('a session with the PostgreSQL server of a peer', () => {
     expect(server.calls).toEqual(['cancel', 'pin', 'unpin'])
   })
 
+  it("reports the server's time for a lone request, and none for a pipeline", async () => {
+    const { take, clock } = open()
+    const { link, server, receiver } = await take()
+    const timeOf = async (...requests: string[]) => {
+      for (const request of requests) {
+        link.write(Buffer.from(request))
+        await settle()
+        clock.advance(4)
+      }
+      server.answer(Buffer.from('rows'))
+      await settle()
+      const early = receiver.serverTimesMs.at(-1)
+      server.answer(READY)
+      await settle()
+      return [early, receiver.serverTimesMs.at(-1)]
+    }
+    expect(await timeOf('one')).toEqual([undefined, 4])
+    expect(await timeOf('one', 'two')).toEqual([undefined, undefined])
+    expect(await timeOf('three')).toEqual([undefined, 4])
+  })
+
   describe('with a read that the peer must check', () => {
     async function sendRead() {
       const { served, take, clock } = open(3)
       const checks: Array<{ about: string; finish: (isLevel: boolean) => void }> = []
       served.whenLevel = (database, history, finish) =>
         void checks.push({ about: `${database} ${history}`, finish })
-      const events: Array<number | string> = []
+      const events: string[] = []
       const taken = await take(
         Object.assign(new HeldReceiver(), {
-          handleHeld: (ms: number) => events.push(ms),
           handleNotLevel: () => events.push('not level'),
         }),
       )
@@ -200,13 +220,14 @@ describe('a session with the PostgreSQL server of a peer', () => {
       return { ...taken, clock, events, finish }
     }
 
-    it('runs it once the replica is level, and says how long that took', async () => {
+    it('runs it once the replica is level, and leaves the check out of its time', async () => {
       const { server, receiver, clock, events, finish } = await sendRead()
       clock.advance(3)
       await finish(true)
+      clock.advance(2)
       server.answer(READY)
       await settle()
-      expect([server.sent, events]).toEqual(['read', [3]])
+      expect([server.sent, events, receiver.serverTimesMs.at(-1)]).toEqual(['read', [], 2])
       expect(receiver.received).toBe(READY.toString('latin1'))
     })
 

@@ -9,11 +9,12 @@ import {
 import type { QueryRecord } from '../../../../src/queries/log/views.ts'
 import { localRoute } from '../../../support/query-plane.ts'
 
-function open(mode: 'full' | 'redacted' | 'off' = 'full') {
+function open(mode: 'full' | 'redacted' | 'off' = 'full', isShortOfCpu = false) {
   const reported: QueryRecord[] = []
   const sums: QuerySum[] = []
   const asked: string[] = []
   const inFlight: number[] = []
+  const serverTimesMs: Array<number | undefined> = []
   const deps = {
     clock: { nowMs: () => 50, wallMs: () => 1_050, setTimer: () => ({ cancel: () => undefined }) },
     mode,
@@ -30,6 +31,8 @@ function open(mode: 'full' | 'redacted' | 'off' = 'full') {
     keep: (query) => log.keep(query),
     onSum: (sum) => sums.push(sum),
     statementsAt: () => node,
+    isShortOfCpu: () => isShortOfCpu,
+    onStatement: ({ serverMs }) => serverTimesMs.push(serverMs),
     inFlightChanged: (count) => inFlight.push(count),
   })
   const session = {
@@ -39,7 +42,7 @@ function open(mode: 'full' | 'redacted' | 'off' = 'full') {
     application: 'shop',
   }
   const client = relayed.follow(session)
-  return { reported, sums, asked, inFlight, node, log, relayed, session, client }
+  return { reported, sums, asked, inFlight, serverTimesMs, node, log, relayed, session, client }
 }
 
 function run(changes: Partial<StatementRun> = {}): StatementRun {
@@ -68,6 +71,20 @@ describe('relayed statements', () => {
     expect(node).toEqual({ count: 0, connecting: 0, connectMs: 0, recentMs: 10 })
     expect(inFlight).toEqual([])
   })
+
+  it.each([
+    [true, 16, 2],
+    [false, undefined, 10],
+  ])(
+    "are routed by the peer's timing only while short of CPU: %s",
+    (isShort, serverMs, recentMs) => {
+      const { client, node, serverTimesMs, reported } = open('full', isShort)
+      client.handleBusy()
+      client.handleEnd(run({ durationMs: 80 }), 50, 16)
+      expect([serverTimesMs, node.recentMs]).toEqual([[serverMs], recentMs])
+      expect(reported).toMatchObject([{ durationMs: 80 }])
+    },
+  )
 
   it('are in the query log with their client and route', () => {
     const { log, client, session, reported } = open()

@@ -16,7 +16,10 @@ function open() {
     leavesQueue: () => false,
     review: ask,
   }
-  const readTimes = { troubleAt: () => (mesh.isSlow ? ({ code: 'slow' } as const) : undefined) }
+  const readTimes = {
+    isStarved: false,
+    troubleAt: () => (mesh.isSlow ? ({ code: 'slow' } as const) : undefined),
+  }
   const review = new DatabaseReview(owner as never, { splitOf, openSessions, readTimes }, clock)
   /** Returns a function that says whether the session's next read leaves the replica. */
   const session = () => {
@@ -30,7 +33,7 @@ function open() {
     }
   }
   const isSplit = (isNew = false) => review.splitFor('{}', {}, isNew, clock.nowMs()).isSplit
-  return { clock, owner, mesh, ask, splitOf, session, isSplit }
+  return { clock, owner, mesh, readTimes, ask, splitOf, session, isSplit }
 }
 
 describe('the verdict on a copy', () => {
@@ -78,6 +81,14 @@ describe('the verdict on a copy', () => {
     for (let ms = 0; ms < 2_500; ms += 10, clock.advance(10)) moves()
     expect(ask.mock.calls.length).toBeGreaterThanOrEqual(least)
     expect(ask.mock.calls.length).toBeLessThanOrEqual(most)
+  })
+
+  it('lasts longer for short reads that have left a starved host', () => {
+    const { clock, mesh, readTimes, ask, session } = open()
+    mesh.isShort = readTimes.isStarved = true
+    const moves = session()
+    for (let ms = 0; ms < 2_000; ms += 10, clock.advance(10)) moves()
+    expect(ask).toHaveBeenCalledTimes(2)
   })
 
   it('stands once it says to move, since that has used up a turn', () => {

@@ -40,7 +40,7 @@ const WORTH_TRYING_MS = 10
  * node spends the rest in either case, because it also relays reads to the local server.
  */
 const ADDED_RATIO = 2 / 3
-/** To move a session to a different copy costs the node about as much as to forward this many reads. */
+/** Moving a session to a different copy costs the node as much as forwarding this many reads. */
 const READS_PER_MOVE = 10
 /**
  * A host that is short of CPU adds up to this much to each time that the node measures. Such delays
@@ -152,7 +152,6 @@ export class StatementTimes {
    *
    * - A statement that has never been seen is not cheap, since it may be a heavy ad hoc query.
    * - A short statement counts as cheap until its cost is measured, which needs local runs.
-   * - The measured cost may include other programs' work, so the statement's usual time caps it.
    * - A statement that is not a read, such as BEGIN, is judged by the cost of an average read,
    *   because any read may follow it.
    */
@@ -164,12 +163,15 @@ export class StatementTimes {
     if (runs === 0) return this.#anyCostMs < MESSAGES_OF_TRANSACTION * worthMs
     return localRuns.samplesAt(nowMs / COST_RUNS.halfLifeMs) < COST_RUNS.min - 1
       ? usual.mean < WORTH_TRYING_MS
-      : Math.min(costMs, usual.mean) < worthMs
+      : costMs < worthMs
   }
 
-  /** Whether a statement is known to take less time than the node needs to move a session. */
-  isShorterThanMove(outline: string, forwardMs: number): boolean {
-    return this.#statements.has(outline) && this.usualMs(outline) < READS_PER_MOVE * forwardMs
+  /** Whether a statement is short, and costs less CPU than the node needs to move a session. */
+  isCheaperThanMove(outline: string, forwardMs: number): boolean {
+    const statement = this.#statements.get(outline)
+    const usualMs = this.usualMs(outline)
+    if (statement === undefined || usualMs >= SHORT_READ_MS) return false
+    return Math.min(usualMs, statement.costMs) < READS_PER_MOVE * forwardMs
   }
 
   /** Registers a statement that is not a read, such as BEGIN, without recording a time. */

@@ -51,3 +51,27 @@ it.each([
     monitor.strain.handleGlance({ cpuPercent: 95, waitMs: 0 })
   expect(monitor.strainFor('shop')).toBe(strain)
 })
+
+it.each([
+  { cpuPercent: 100, ownCores: 0.2, by: 'others' },
+  { cpuPercent: 100, ownCores: 0.4, by: 'the node' },
+  { cpuPercent: 70, ownCores: 0.1, by: 'nobody' },
+  { cpuPercent: 70, ownCores: 0.3, by: 'nobody' },
+])('tells whether others fill half a core, or the node itself: %o', ({ by, ...glance }) => {
+  const monitor = new LoadMonitor({ peerId: 'a' })
+  const calm = { cpuPercent: 5, memoryPercent: 5, memoryBytes: 1, cores: 0.5 }
+  monitor.handleReading(0, { ...calm, processCpuPercent: 0, eventLoopDelayMs: 0 })
+  monitor.strain.handleGlance({ cpuPercent: 0, waitMs: 0, ownCores: 1 })
+  for (let count = 0; count < 4; count++) monitor.strain.handleGlance({ ...glance, waitMs: 0 })
+  expect(monitor.isFilledByOthers('shop')).toBe(by === 'others')
+  expect(monitor.mayStallItself).toBe(by === 'the node')
+})
+
+it('takes concurrent statements for a burst until the first glance', () => {
+  const monitor = new LoadMonitor({ peerId: 'a' })
+  monitor.strain.isAwaited = true
+  monitor.setRelayed(1)
+  expect(monitor.mayStallItself).toBe(false)
+  monitor.setRelayed(2)
+  expect(monitor.mayStallItself).toBe(true)
+})
