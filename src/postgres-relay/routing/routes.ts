@@ -151,10 +151,15 @@ export class Routes {
     const begins =
       mayBeBlock && this.#review.owner.local === null && texts()?.some(isBegin) === true
     this.#expected = begins ? this.#blockStatements : undefined
-    const last = this.#recent.get('read') ?? this.#route
-    const isAway = last?.access === 'read' && last.report.decision === 'forward'
     const { database } = this.#deps
-    this.#costMs = this.#servers.readTimes.costMsOf(database, texts, this.#expected, !isAway)
+    this.#costMs = this.#servers.readTimes.costMsOf(database, texts, this.#expected, !this.#isAway)
+  }
+
+  /** Whether the session has lately read at a peer, and so could go on there without a move. */
+  get #isAway(): boolean {
+    const last = this.#recent.get('read') ?? this.#route
+    if (last?.access !== 'read' || last.report.decision !== 'forward') return false
+    return this.#splitAtMs < last.verdict.untilMs + SETTLED_MS
   }
 
   /** Asks the database's review whether reads and writes need different servers now. */
