@@ -107,7 +107,7 @@ export function testRouter({
     ...{
       cpuPercent: local.cpuPercent,
       mayStallItself: false,
-      isFilledByOthers: () => local.overloaded,
+      needsRelief: () => local.overloaded,
     },
   }
   const byName = new StrategySet({ random: createRandom(1) })

@@ -36,7 +36,7 @@ export interface ReadTimesDeps {
     | 'cores'
     | 'cpuPercent'
     | 'drill'
-    | 'isFilledByOthers'
+    | 'needsRelief'
     | 'mayStallItself'
     | 'memoryPercent'
     | 'strain'
@@ -99,7 +99,7 @@ export class ReadTimes {
    * them pays off. Returns 0 if they are too cheap to move, and Infinity if their time is unknown.
    * @param statements for a transaction that begins, its expected number of statements
    * @param needsMove whether a session would have to leave the local copy. Short reads are worth
-   * that only while others fill the host: in a brief stall, the moves would cause an overload.
+   * a move only while the host needs relief. In a brief stall, the moves would cause an overload.
    */
   costMsOf(
     name: string,
@@ -116,7 +116,7 @@ export class ReadTimes {
     // assume at least the time of the last long query, divided among its statements.
     let costMs = statements ? times.reportMs(nowMs) / statements : 0
     const { forwardMs } = this.costs
-    const sparesMove = needsMove && !this.#deps.monitor.isFilledByOthers(name)
+    const sparesMove = needsMove && !this.#deps.monitor.needsRelief(name)
     for (const sql of all) {
       const outline = outlineOf(sql)
       const usualMs = times.usualMs(outline)

@@ -76,6 +76,8 @@ export interface DatabaseLoad {
 
 /** Above this share of the CPU in use, the node itself is what fills its host. */
 const OWN_SHARE_MAX = 2 / 3
+/** This many running statements are a long queue, even on a host with few cores. */
+const LONG_QUEUE = 8
 
 type Deadline = 'publish' | 'drill-end'
 
@@ -254,13 +256,15 @@ export class LoadMonitor {
   }
 
   /**
-   * Whether the CPU is above the database's threshold now, and a good part of it goes to other
-   * processes than the node. Otherwise forwarding, which is work for the node, frees little CPU.
+   * Whether the CPU is above the database's threshold now, or the local server has a long queue.
+   * False if the node itself may be the cause, because forwarding is more work for the node.
    */
-  isFilledByOthers(database: string): boolean {
+  needsRelief(database: string): boolean {
     const { peakPercent, meanPercent } = this.strain
     const percent = peakPercent === null ? this.cpuPercent : meanPercent
-    return percent >= this.thresholdsFor(database).cpuPercent && !this.#isMainUser
+    const hasLongQueue = this.inFlight >= Math.max(LONG_QUEUE, queuedPerCore * this.#cores)
+    const isFull = percent >= this.thresholdsFor(database).cpuPercent
+    return (isFull || hasLongQueue) && !this.mayStallItself
   }
 
   /**
@@ -269,14 +273,9 @@ export class LoadMonitor {
    */
   get mayStallItself(): boolean {
     if (this.#drill !== null) return false
-    const { isAwaited, peakPercent } = this.strain
+    const { isAwaited, peakPercent, meanPercent, ownCores } = this.strain
     if (isAwaited) return this.inFlight > 1
-    return (peakPercent ?? 0) > this.options.cpuPercent && this.#isMainUser
-  }
-
-  /** Whether the node's process has used most of the CPU time in the latest quick samples. */
-  get #isMainUser(): boolean {
-    const { ownCores, meanPercent } = this.strain
+    if ((peakPercent ?? 0) <= this.options.cpuPercent) return false
     return ownCores > (OWN_SHARE_MAX * this.#cores * meanPercent) / 100
   }
 

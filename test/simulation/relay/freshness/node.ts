@@ -215,13 +215,13 @@ export async function startNode(around: Surroundings) {
     },
   }
   const thresholdsFor = () => ({ memoryPercent: 90 })
-  const isFilledByOthers = () => true
+  const needsRelief = () => true
   const monitor = {
     cores: 8,
     memoryPercent: 0,
     strain: { waitMs: 0 },
     thresholdsFor,
-    isFilledByOthers,
+    needsRelief,
   }
   const readTimes = new ReadTimes({ ...views, monitor: monitor as never, options: ROUTING })
   const [byName, retryBudget] = [new StrategySet({ random }), new RetryBudget()]

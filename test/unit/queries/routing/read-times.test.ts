@@ -26,7 +26,7 @@ function open(changes: Partial<LocalView> = {}) {
 }
 
 describe('a session at the local copy', () => {
-  it('keeps its short reads there, unless others fill the host', () => {
+  it('keeps its short reads there, unless the host needs relief', () => {
     expect(open().costMsOf('short', true)).toBe(0)
     expect(open({ overloaded: true }).costMsOf('short', true)).toBe(1)
   })

@@ -63,8 +63,19 @@ it.each([
   monitor.handleReading(0, { ...calm, processCpuPercent: 0, eventLoopDelayMs: 0 })
   monitor.strain.handleGlance({ cpuPercent: 0, waitMs: 0, ownCores: 1 })
   for (let count = 0; count < 4; count++) monitor.strain.handleGlance({ ...glance, waitMs: 0 })
-  expect(monitor.isFilledByOthers('shop')).toBe(by === 'others')
+  expect(monitor.needsRelief('shop')).toBe(by === 'others')
   expect(monitor.mayStallItself).toBe(by === 'the node')
+})
+
+it('needs relief for a long queue at a server whose load it does not see', () => {
+  const monitor = new LoadMonitor({ peerId: 'a' })
+  const calm = { cpuPercent: 5, memoryPercent: 5, memoryBytes: 1, cores: 2 }
+  monitor.handleReading(0, { ...calm, processCpuPercent: 0, eventLoopDelayMs: 0 })
+  monitor.strain.handleGlance({ cpuPercent: 20, waitMs: 0, ownCores: 0.4 })
+  monitor.setRelayed(7)
+  expect(monitor.needsRelief('shop')).toBe(false)
+  monitor.setRelayed(8)
+  expect(monitor.needsRelief('shop')).toBe(true)
 })
 
 it('takes concurrent statements for a burst until the first glance', () => {
