@@ -81,7 +81,8 @@ it('keeps all members through a rotation, admits a joiner with the old key meanw
     stderr: expect.stringContaining(`rdb keys:remove ${old}`) as string,
   })
   for (const node of all) expect((await keysInFile(node))[0]).toBe(fresh)
-  expect(await five.rdb(['keys:remove', old])).toMatchObject({ code: 0 })
+  const removal = await five.rdb(['keys:remove', old])
+  expect(removal.code, removal.stdout + removal.stderr).toBe(0)
   for (const node of all) expect(await keysInFile(node)).toEqual([fresh])
   const view = await one.json<KeysView>(['keys:list', '--mesh'])
   expect(view).toMatchObject({ fingerprints: [fresh], removed: [old] })

@@ -98,7 +98,7 @@ export function configureRemove(command: Command, context: CliContext): void {
     examples: ['rdb keys:remove 81d2e7aa'],
     ask: (node, { force = false }, fingerprint) => node.ask('keys-remove', { fingerprint, force }),
     outcomeOf: (view, fingerprint) => ({
-      done: `The key ${view.removed.at(-1) ?? fingerprint} is removed`,
+      done: `The key ${view.removed.findLast((one) => one.startsWith(fingerprint)) ?? fingerprint} is removed`,
       next: removalStep(view) ?? 'Check the result with rdb keys:list --mesh.',
     }),
   })

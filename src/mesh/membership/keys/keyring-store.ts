@@ -80,6 +80,13 @@ export class KeyringStore {
     )
   }
 
+  /** Whether `text` begins the fingerprint of a removed key, and of no key that is still held. */
+  hasRemoved(text: string): boolean {
+    const { keys, removed } = this.require()
+    const isMeant = (fingerprint: string): boolean => fingerprint.startsWith(text)
+    return removed.some(isMeant) && !keys.some(({ fingerprint }) => isMeant(fingerprint))
+  }
+
   /** Keys in the file, including those that nobody has installed yet. */
   async keysInFile(): Promise<RingKey[]> {
     return (await loadKeyring(this.#deps.folderPath)).keys.map(describeKey)

@@ -21,7 +21,7 @@ import { MeshError, errorMessage } from '../../../base/errors.ts'
 import type { KeysMemberView, KeysView } from './views.ts'
 import { encodeKeysAnswer, KEYS_REQUESTS, type KeysAnswer, type KeysQuestion } from './wire/keys.ts'
 import type { AllowedMember } from '../access/peer-access.ts'
-import { collectAnswers, type MemberAnswer } from '../ask-members.ts'
+import { collectAnswers, type MemberAnswer, REQUEST_TIMEOUT_MS } from '../ask-members.ts'
 import { PeerRequests } from '../peer-requests.ts'
 import { joinRings } from '../joining/target.ts'
 import { EMPTY_RING, KeyringStore, type KeyringStoreDeps, RING_BOUNDS } from './keyring-store.ts'
@@ -117,10 +117,12 @@ export class KeyringService {
   }
 
   /**
-   * Removes a key from every member, once no member that is up uses it.
+   * Removes a key from every member, once no member that is up uses it. If this node has already
+   * removed the key, it tells the members again.
    * @throws MeshError ERR_KEY_UNKNOWN, ERR_KEY_IN_USE, ERR_KEYS_INCOMPLETE, ERR_DATA_DIR_UNUSABLE
    */
   async remove(fingerprint: string, { force }: { readonly force: boolean }): Promise<KeysView> {
+    if (this.#store.hasRemoved(fingerprint)) return await this.#reconcileAll()
     const known = this.#store.find(fingerprint)
     const inUseHere = this.#store.ring?.keys[0]?.fingerprint === known
     const { members } = this.#view(await this.#askAll())
@@ -262,16 +264,34 @@ export class KeyringService {
   }
 
   async #reconcileAll(): Promise<KeysView> {
-    const reconcile = this.#reconcile.bind(this)
-    return this.#view(await collectAnswers(this.#deps.members(), reconcile, problemOf))
+    return this.#view(await this.#collect((peerId, signal) => this.#reconcile(peerId, signal)))
   }
 
   async #askAll(): Promise<RingAnswers> {
-    return await collectAnswers(
-      this.#deps.members(),
+    return await this.#collect(
       async (peerId, signal) => (await this.#ask(peerId, emptyQuestion, signal)).ring,
-      problemOf,
     )
+  }
+
+  /**
+   * Asks every member. A rotation replaces connections, which can break a request that has just
+   * begun. So a request that fails before its timeout is sent once more.
+   */
+  async #collect(
+    ask: (peerId: string, signal: AbortSignal) => Promise<RingSummary>,
+  ): Promise<RingAnswers> {
+    const { members, clock } = this.#deps
+    const askTwice: typeof ask = async (peerId, signal) => {
+      const timeoutAtMs = clock.nowMs() + REQUEST_TIMEOUT_MS
+      try {
+        return await ask(peerId, signal)
+      } catch (error) {
+        const isBreak = error instanceof MeshError && error.code === 'ERR_PEER_UNREACHABLE'
+        if (!isBreak || signal.aborted || clock.nowMs() >= timeoutAtMs) throw error
+        return await ask(peerId, signal)
+      }
+    }
+    return await collectAnswers(members(), askTwice, problemOf)
   }
 
   #view(answers: RingAnswers): KeysView {

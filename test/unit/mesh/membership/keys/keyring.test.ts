@@ -29,6 +29,8 @@ interface Node {
   onConnection: (event: ConnectionEvent) => void
   isUp: boolean
   isSilent: boolean
+  /** The number of further requests to the node whose connection breaks. */
+  breaks: number
   /** Lets no peer change its keys. */
   isGuarded: boolean
   /** The node's view of the other nodes' connections. */
@@ -59,6 +61,7 @@ async function start(peerId: string, fills: readonly number[]): Promise<Node> {
     applied,
     isUp: true,
     isSilent: false,
+    breaks: 0,
     isGuarded: false,
     proves: true,
     isBlind: false,
@@ -94,7 +97,7 @@ async function start(peerId: string, fills: readonly number[]): Promise<Node> {
         },
         request: async (to, _protocol, bytes) => {
           const target = nodes.find((other) => other.peerId === to)
-          if (target === undefined || target.isSilent)
+          if (target === undefined || target.isSilent || target.breaks-- > 0)
             throw new MeshError(
               'ERR_PEER_UNREACHABLE',
               'No /reedbase/keys/1.0 stream to b: Unexpected EOF.',
@@ -190,6 +193,21 @@ describe('a rotation', () => {
     // The one that was silent learns all of it with its next connection.
     one.onConnection({ peerId: 'b', kind: 'opened', clean: true })
     await expect.poll(() => two.keysInFile()).toEqual([name(2)])
+  })
+
+  it('asks again when a connection breaks under a request', async () => {
+    const [one, two] = [await start('a', [1, 2]), await start('b', [1, 2])]
+    two.breaks = 1
+    expect(await one.service.use(name(2))).toMatchObject({ members: [{ agrees: true }] })
+  })
+
+  it('completes a removal when the command is repeated', async () => {
+    const [one, two] = [await start('a', [2, 1]), await start('b', [2, 1])]
+    two.isSilent = true
+    await one.service.remove(name(1), { force: true })
+    two.isSilent = false
+    await one.service.remove(name(1).slice(0, 8), { force: false })
+    expect(await two.keysInFile()).toEqual([name(2)])
   })
 
   it('changes nothing at a member that forbids it, and names the rule', async () => {
