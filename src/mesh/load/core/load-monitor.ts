@@ -74,8 +74,6 @@ export interface DatabaseLoad {
   readonly thresholds: LoadThresholds
 }
 
-/** Above this share of the CPU in use, the node itself is what fills its host. */
-const OWN_SHARE_MAX = 2 / 3
 /** This many running statements are a long queue, even on a host with few cores. */
 const LONG_QUEUE = 8
 
@@ -273,10 +271,8 @@ export class LoadMonitor {
    */
   get mayStallItself(): boolean {
     if (this.#drill !== null) return false
-    const { isAwaited, peakPercent, meanPercent, ownCores } = this.strain
-    if (isAwaited) return this.inFlight > 1
-    if ((peakPercent ?? 0) <= this.options.cpuPercent) return false
-    return ownCores > (OWN_SHARE_MAX * this.#cores * meanPercent) / 100
+    if (this.strain.isAwaited) return this.inFlight > 1
+    return this.strain.isFilledByNode(this.options.cpuPercent, this.#cores)
   }
 
   /** Whether the node is overloaded by real load. Always false during a drill. */

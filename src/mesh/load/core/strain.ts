@@ -10,6 +10,8 @@ export const GLANCE_MS = 175
 const GLANCES = 4
 /** The moving mean of the node's wait for a CPU covers about this many samples. */
 const WAIT_GLANCES = 4
+/** A node that uses more than this share of its host's busy CPU time is the main user. */
+const OWN_SHARE_MAX = 2 / 3
 
 /** A quick sample of CPU usage, which covers the time since the previous sample. */
 export interface Glance {
@@ -30,8 +32,6 @@ export class Strain {
   meanPercent = 0
   /** The highest CPU usage among the samples of the last 0.7 s; null if there is no sample. */
   peakPercent: number | null = null
-  /** The cores that the node's own process has used during these samples. */
-  ownCores = 0
   /** Moving mean of the time that the node's thread waits for a CPU each time it wakes up. */
   waitMs = 0
 
@@ -43,14 +43,19 @@ export class Strain {
     this.meanPercent = Math.min(100, meanOf(percents))
     this.peakPercent = Math.max(...percents)
     if (this.#ownCores.push(ownCores) > GLANCES) this.#ownCores.shift()
-    this.ownCores = meanOf(this.#ownCores)
     if (waitMs !== null) this.waitMs += (waitMs - this.waitMs) / WAIT_GLANCES
+  }
+
+  /** Whether a recent CPU sample was above the threshold, mostly because of the node's process. */
+  isFilledByNode(thresholdPercent: number, cores: number): boolean {
+    if ((this.peakPercent ?? 0) <= thresholdPercent) return false
+    return meanOf(this.#ownCores) > (OWN_SHARE_MAX * cores * this.meanPercent) / 100
   }
 
   /** Forgets all CPU samples. Called when sampling stops or was interrupted. */
   clear(): void {
     this.#percents.length = this.leastPercent = this.meanPercent = this.waitMs = 0
-    this.#ownCores.length = this.ownCores = 0
+    this.#ownCores.length = 0
     this.peakPercent = null
   }
 }
