@@ -254,14 +254,15 @@ export class LoadMonitor {
   }
 
   /**
-   * Whether the CPU is above the database's threshold now, or the local server has a long queue.
-   * False if the node itself may be the cause, because forwarding is more work for the node.
+   * Whether the CPU is above the database's threshold or forecast to be, or the local server has a
+   * long queue. False if the node itself may be the cause, because forwarding adds to its work.
    */
   needsRelief(database: string): boolean {
     const { peakPercent, meanPercent } = this.strain
     const percent = peakPercent === null ? this.cpuPercent : meanPercent
     const hasLongQueue = this.inFlight >= Math.max(LONG_QUEUE, queuedPerCore * this.#cores)
-    const isFull = percent >= this.thresholdsFor(database).cpuPercent
+    const limits = this.thresholdsFor(database)
+    const isFull = percent >= limits.cpuPercent || this.expectedOverload(limits) !== null
     return (isFull || hasLongQueue) && !this.mayStallItself
   }
 

@@ -78,6 +78,13 @@ it('needs relief for a long queue at a server whose load it does not see', () =>
   expect(monitor.needsRelief('shop')).toBe(true)
 })
 
+it('needs relief ahead of an overload that is forecast', () => {
+  const monitor = new LoadMonitor({ peerId: 'a' })
+  expect(monitor.needsRelief('shop')).toBe(false)
+  monitor.setExpected({ cpuPercent: 90, lowPercent: 85, highPercent: 95 })
+  expect(monitor.needsRelief('shop')).toBe(true)
+})
+
 it('takes concurrent statements for a burst until the first glance', () => {
   const monitor = new LoadMonitor({ peerId: 'a' })
   monitor.strain.isAwaited = true
