@@ -13,7 +13,7 @@ import { ReplicaProgress, type ReplicaProgressDeps } from './replica-progress.ts
 
 /** The time between two questions that no read waits for. */
 const ASK_EVERY_MS = 100
-/** The same on a host that is short of CPU, where a question costs as much as a forwarded read. */
+/** A host that is short of CPU asks less often: a question costs as much as a forwarded read. */
 const ASK_EVERY_IF_STARVED_MS = 500
 /** A client that has read at more copies forgets the one that it left first. */
 const COPIES_MAX = 16

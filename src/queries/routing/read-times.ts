@@ -54,7 +54,7 @@ export interface TimedStatement {
   readonly sql: string
   readonly isRead: boolean
   readonly durationMs: number
-  /** The time at the server alone. If it is given, routing uses it instead of `durationMs`. */
+  /** The time that a peer measured at its server. If given, routing prefers it to `durationMs`. */
   readonly serverMs?: number | undefined
   /**
    * The number of this node's statements that were running at the same server, including this one.

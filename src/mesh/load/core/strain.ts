@@ -25,7 +25,7 @@ export interface Glance {
 export class Strain {
   readonly #percents: number[] = []
   readonly #ownCores: number[] = []
-  /** True while the first sample after a pause is being taken. The driver sets it. */
+  /** True from the start of CPU sampling until its first sample. load-driver.ts sets it. */
   isAwaited = false
   /** The lowest CPU usage among the samples of the last 0.7 s; 0 until there are four samples. */
   leastPercent = 0

@@ -43,7 +43,7 @@ export interface AnsweredRead {
   readonly outline: string
   /** The time of the read without its round trip. */
   readonly workMs: number
-  /** The same by this node's own clock, if `workMs` was measured at the peer. */
+  /** The time of the read by this node's clock. Differs from `workMs` if a peer measured that. */
   readonly ownMs?: number
   readonly distanceMs: number
   /** The number of this node's statements that were running at the copy, including this one. */
@@ -202,7 +202,7 @@ export class ReadRecord {
     if (this.unwell.size > 0) {
       const { ownMs = workMs } = read
       const answer = { outline, startedMs: nowMs - ownMs, workMs, aloneMs, distanceMs }
-      // A suspect is compared by this node's clock, or the node's own stall would count against it.
+      // A suspected copy was timed by this node's clock, so it is compared with times by that clock.
       const asCompared = { ...answer, workMs: ownMs, aloneMs: Math.max(WORK_MS_MIN, ownMs / queue) }
       if (!this.#handleAnswerWhileUnwell(nowMs, peerId, answer, asCompared, usualMs)) return
     }
@@ -219,7 +219,7 @@ export class ReadRecord {
     const newUsualMs = this.statements.handleRun(nowMs, age, outline, run)
     // A statement's first run says nothing about the copy's speed, as there is no usual time yet.
     if (isCold || usualMs === Infinity) return
-    // A peer that has answered few reads counts as average. It must not seem as slow as this host.
+    // Keep a starved host's local reads out of the average speed, which is assumed for new peers.
     const isTypical = !(isStarved && read.isLocal === true)
     paces.add(age, peerId, running - 1, (countedMs * queue) / newUsualMs, isTypical)
   }
