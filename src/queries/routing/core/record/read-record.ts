@@ -202,7 +202,7 @@ export class ReadRecord {
     if (this.unwell.size > 0) {
       const { ownMs = workMs } = read
       const answer = { outline, startedMs: nowMs - ownMs, workMs, aloneMs, distanceMs }
-      // A suspected copy was timed by this node's clock, so it is compared with times by that clock.
+      // Compare a suspected copy with other copies by the same clock, which is this node's.
       const asCompared = { ...answer, workMs: ownMs, aloneMs: Math.max(WORK_MS_MIN, ownMs / queue) }
       if (!this.#handleAnswerWhileUnwell(nowMs, peerId, answer, asCompared, usualMs)) return
     }
