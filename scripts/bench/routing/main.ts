@@ -11,10 +11,10 @@ const usage = `npm run bench -- tail [flags]
 
 Counts the answers that take over a second, while one of eleven nodes is slow.
 
-  --seeds N  runs of each strategy (default 5)
+  --seeds N  runs of each strategy (default 15)
   --check    exit with 1 if the lead over plain least connections has shrunk since the release`
 const { values: flags } = readFlags(usage, {
-  options: { seeds: { type: 'string', default: '5' }, check: { type: 'boolean', default: false } },
+  options: { seeds: { type: 'string', default: '15' }, check: { type: 'boolean', default: false } },
 })
 const seeds = positive('seeds', flags.seeds)
 

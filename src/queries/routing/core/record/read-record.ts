@@ -148,10 +148,12 @@ export class ReadRecord {
     for (const outline of outlines) {
       const statement = this.statements.get(outline)
       if (statement?.isKnown !== true) expectedMs += isSick ? OVERDUE.ms : Infinity
+      // At a sick copy, a slow read already proves that the copy has not recovered.
+      else if (isSick) expectedMs += slowRatio * statement.usual.mean
       else
         expectedMs += Math.max(
           Math.max(OVERDUE.usualRatio, slowRatio) * statement.usual.mean,
-          isSick ? 0 : OVERDUE.longestRatio * statement.longestMs,
+          OVERDUE.longestRatio * statement.longestMs,
         )
     }
     return Math.max(isUnwell ? OVERDUE.ifUnwellMs : OVERDUE.ms, slowMarginMs, queue * expectedMs)

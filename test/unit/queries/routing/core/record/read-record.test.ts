@@ -179,6 +179,13 @@ describe('an overdue read', () => {
     expect([Math.round(overdueMs()), overdueMs('new')]).toEqual([100, 500])
   })
 
+  it('is one that is merely slow, once its copy is sick', () => {
+    const { record, time, overdueMs } = open({ usualMs: 200 })
+    expect(Math.round(overdueMs())).toBe(2_000)
+    record.handleRescue(time.nowMs, { ...overdue, hereMs: 2_000 }, 200, 'q')
+    expect(Math.round(overdueMs())).toBe(600)
+  })
+
   it('gets more time from then on if it is as slow there', () => {
     const { record, time, state, overdueMs } = open()
     record.handleOverdue(time.nowMs, 'a', ['q'], 600)
