@@ -20,6 +20,7 @@ import { guarded } from '../base/background.ts'
 import { loggedError } from '../query-protocol/logged-error.ts'
 import { PendingWrite } from '../query-protocol/write-outcome.ts'
 import { isHandedBack } from '../query-protocol/paused.ts'
+import { readAhead } from './read-ahead.ts'
 
 export interface OwnQueriesDeps {
   readonly handler: QueryHandler
@@ -51,14 +52,14 @@ export class OwnQueries {
     this.#deps = deps
   }
 
-  /** Number of queries whose result has not been read to the end. */
+  /** Number of queries whose result has not been fetched to the end. */
   get inFlight(): number {
     return this.#running.size
   }
 
   /** @throws MeshError */
   async query(sql: string, options: QueryOptions = {}): Promise<QueryResult> {
-    return await openResult(this.#send(toRequest(sql, options), options.signal))
+    return await openResult(this.#send(toRequest(sql, options), options.signal).then(readAhead))
   }
 
   /** Runs a request and returns its result batches without decoding them. @throws MeshError */

@@ -14,6 +14,7 @@ import { VirtualClock } from '../../support/clock.ts'
 import { toRequest } from '../../../src/client/request.ts'
 
 const trailer = { rows: 1, engineMs: 1, load: null }
+const MANY_ROWS = Array.from({ length: 20_000 }, (_, n) => [n])
 
 function setUp(answer: (request: QueryRequest, signal: AbortSignal) => Promise<QueryResponse>) {
   const log = createRecordingLog()
@@ -75,7 +76,7 @@ const settled = async (): Promise<void> => {
 }
 
 describe("a program's own query", () => {
-  it("runs like a client's query, and counts until its rows have been read", async () => {
+  it("runs like a client's query", async () => {
     const { queries, requests } = setUp(() => Promise.resolve(response([[1], [2]])))
     const result = await queries.query('SELECT ?', {
       database: 'db',
@@ -99,9 +100,38 @@ describe("a program's own query", () => {
         visited: [],
       },
     ])
-    expect(queries.inFlight).toBe(1)
     expect(await collect(result.rows())).toEqual([{ n: 1n }, { n: 2n }])
     expect([queries.inFlight, result.trailer()]).toEqual([0, trailer])
+  })
+
+  it('ends without a reader if its result is small, and keeps the rows for later', async () => {
+    const { queries, clock } = setUp(() => Promise.resolve(response([[1], [2]])))
+    const result = await queries.query('SELECT 1', { database: 'db', timeoutMs: 100 })
+    await settled()
+    expect([queries.inFlight, result.trailer()]).toEqual([0, null])
+    clock.advance(100)
+    expect(await collect(result.rows())).toEqual([{ n: 1n }, { n: 2n }])
+    expect(result.trailer()).toEqual(trailer)
+  })
+
+  it('runs until it is read if its result is large', async () => {
+    const { queries } = setUp(() => Promise.resolve(response(MANY_ROWS)))
+    const result = await queries.query('SELECT 1', { database: 'db' })
+    await settled()
+    expect(queries.inFlight).toBe(1)
+    const rows = await collect(result.rows<{ n: bigint }>())
+    expect(rows.map(({ n }) => Number(n))).toEqual(MANY_ROWS.flat())
+    expect(queries.inFlight).toBe(0)
+  })
+
+  it('gives a late reader the error that has ended its result', async () => {
+    const { response: slow, pending } = slowResponse()
+    const { queries } = setUp(() => Promise.resolve(slow))
+    const result = await queries.query('SELECT 1', { database: 'db' })
+    pending.reject(new MeshError('ERR_SQL', 'division by zero'))
+    await settled()
+    expect(queries.inFlight).toBe(0)
+    await expect(collect(result.rows())).rejects.toMatchObject({ code: 'ERR_SQL' })
   })
 
   it('is cancelled when its rows are abandoned', async () => {
@@ -150,7 +180,7 @@ describe("a program's own query", () => {
     clock.advance(100)
     expect([queries.inFlight, seen.left]).toEqual([0, 1])
     await expect(collect(result.rows())).rejects.toMatchObject({ code: 'ERR_QUERY_TIMEOUT' })
-    expect(seen.asked).toBe(0)
+    expect(seen.asked).toBe(1)
   })
 
   it('ends when its signal aborts, and releases a late response', async () => {
@@ -200,7 +230,7 @@ describe("a program's own query", () => {
 
 describe('draining', () => {
   it('refuses new queries and waits for running ones', async () => {
-    const { queries } = setUp(() => Promise.resolve(response([[1]])))
+    const { queries } = setUp(() => Promise.resolve(response(MANY_ROWS)))
     const result = await queries.query('SELECT 1', { database: 'db' })
     let isDone = false
     const draining = queries.drain(1_000).then(() => {
@@ -211,7 +241,7 @@ describe('draining', () => {
     })
     await settled()
     expect(isDone).toBe(false)
-    expect(await collect(result.rows())).toEqual([{ n: 1n }])
+    expect(await collect(result.rows())).toHaveLength(MANY_ROWS.length)
     await draining
   })
 
