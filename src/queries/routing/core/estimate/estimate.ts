@@ -146,8 +146,9 @@ function queueAt(
     let relayed = waitingForPosition
     for (const there of peers().map(({ peerId }) => statementsAt(peerId)))
       relayed += there.count + there.connecting
-    // A relayed read counts by the share of its time that forwarding takes. On an overloaded host,
-    // each one that a local read would delay counts in full.
+    // Each relayed read adds to the local queue by the share of its time that forwarding takes. On
+    // an overloaded host, it adds a whole statement if running this read here would delay it. At a
+    // primary that is true of all relayed reads, because each needs the primary's log position.
     const inFull = local.role === 'primary' ? relayed : heldUpBy(local, peers(), measured)
     const byShare = relayed * Math.min(1, forwardMs / usualMs)
     const all = count + Math.max(byShare, local.overloaded ? inFull : 0)

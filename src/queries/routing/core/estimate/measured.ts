@@ -4,13 +4,13 @@ import type { Pace } from '../record/pace-fit.ts'
 
 /** The statements of this node's clients at one copy. */
 export interface NodeStatements {
-  /** Statements that run there. */
+  /** The number of statements that run at the copy. */
   count: number
-  /** Sessions that wait for a connection there. */
+  /** The number of sessions that wait for a connection to the copy. */
   connecting: number
-  /** The recent time of a statement there. */
+  /** The recent time of a statement at the copy. */
   recentMs: number
-  /** The recent time that a session has needed to get a connection there. */
+  /** The recent time that a session has needed to get a connection to the copy. */
   connectMs: number
 }
 
