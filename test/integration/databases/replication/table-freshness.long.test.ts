@@ -1,12 +1,23 @@
 /** A follower that lacks a commit answers only the reads which that commit cannot change. */
 import { DuckDBInstance } from '@duckdb/node-api'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import {
+  afterAll,
+  beforeAll,
+  describe,
+  expect,
+  it,
+  type MockInstance,
+  onTestFinished,
+  vi,
+} from 'vitest'
 import { callControlOnce } from '../../../../src/base/control/control-client.ts'
 import { systemClock } from '../../../../src/base/time/system-clock.ts'
 import { FollowerMachine } from '../../../../src/databases/replication/core/follower-machine.ts'
+import type { State } from '../../../../src/databases/replication/core/state.ts'
 import { CopyStore } from '../../../../src/databases/replication/follower/copy-store.ts'
 import { ChangedTables } from '../../../../src/databases/replication/source/changed-tables.ts'
 import { readOrigin } from '../../../../src/databases/replication/source/history-file.ts'
+import { Source } from '../../../../src/databases/replication/source/source.ts'
 import type { MeshNode } from '../../../../src/index.ts'
 import { collect } from '../../../support/collect.ts'
 import { ask, CopyMesh, untilLocal } from '../../../support/copies.ts'
@@ -110,6 +121,7 @@ describe('the changed tables across a checkpoint', () => {
 describe('a follower that is behind', () => {
   let source: MeshNode
   let follower: MeshNode
+  let advance: MockInstance<CopyStore['advance']>
   const released = Promise.withResolvers<[]>()
 
   async function routeOf(sql: string, parameters: string[] = []) {
@@ -148,7 +160,7 @@ describe('a follower that is behind', () => {
     await untilLocal(follower, 'shop', 'FROM flights', '1')
     await untilRouted(ANSWERED, 'FROM flights')
     // The follower hears of the next state, and fetches it for as long as the tests take.
-    vi.spyOn(CopyStore.prototype, 'advance').mockReturnValue(released.promise)
+    advance = vi.spyOn(CopyStore.prototype, 'advance').mockReturnValue(released.promise)
     await pay()
     // After 5 s of that it counts as orphaned, and gets no reads. The tests need the time before,
     // which a busy machine could use up, so they switch that limit off.
@@ -164,12 +176,16 @@ describe('a follower that is behind', () => {
 
   it('remembers which tables the state changes that it fetches', async () => {
     const asked = vi.spyOn(ChangedTables.prototype, 'since')
-    // An answer is remembered only once the follower has heard of the state that it covers.
+    // An answer is remembered only for the state that the follower fetches. If that state was taken
+    // just before the write ended, the source's position is one state later, so pin the position.
+    const [{ stamp }] = advance.mock.lastCall as [State, unknown]
+    const position = vi.spyOn(Source.prototype, 'position').mockReturnValue(stamp)
     await vi.waitFor(async () => {
       asked.mockClear()
       expect(await routeOf('FROM flights')).toMatch(ANSWERED)
       expect(asked).not.toHaveBeenCalled()
     }, 30_000)
+    position.mockRestore()
     // The other tests also lack commits of which no state is taken yet.
     await pay()
     await pay()
