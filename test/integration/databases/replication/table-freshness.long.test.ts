@@ -176,8 +176,9 @@ describe('a follower that is behind', () => {
 
   it('remembers which tables the state changes that it fetches', async () => {
     const asked = vi.spyOn(ChangedTables.prototype, 'since')
-    // An answer is remembered only for the state that the follower fetches. If that state was taken
-    // just before the write ended, the source's position is one state later, so pin the position.
+    // The follower remembers the changed tables only up to the state that it is fetching. The
+    // source may have taken that state just before the write ended, and then reports a later
+    // position. So make the source report the position of the fetched state.
     const [{ stamp }] = advance.mock.lastCall as [State, unknown]
     const position = vi.spyOn(Source.prototype, 'position').mockReturnValue(stamp)
     await vi.waitFor(async () => {
