@@ -9,12 +9,15 @@ import { freePort } from '../../support/processes/free-port.ts'
 import { TestMesh, until } from '../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
 
-/** Returns the client ports of the established connections to these ports. */
-async function connectionsTo(ports: readonly number[]): Promise<number[]> {
-  const lines = (await readFile('/proc/net/tcp', 'utf8')).matchAll(/:(\w{4}) \w+:(\w{4}) 01 /g)
-  return [...lines]
-    .map(([, from = '', to = '']) => [from, to].map((port) => Number.parseInt(port, 16)))
-    .flatMap(([from = 0, to = 0]) => (ports.includes(to) ? [from] : []))
+/**
+ * Returns the inodes of the established client sockets to these ports. A client port would not
+ * identify a connection, because Linux can give it to a later one.
+ */
+async function connectionsTo(ports: readonly number[]): Promise<string[]> {
+  const lines = (await readFile('/proc/net/tcp', 'utf8')).matchAll(/:(\w{4}) 01(?: +\S+){5} (\d+)/g)
+  return [...lines].flatMap(([, to = '', inode = '']) =>
+    ports.includes(Number.parseInt(to, 16)) ? [inode] : [],
+  )
 }
 
 it.skipIf(postgresBin === null || process.platform !== 'linux')('a rotation', async () => {
@@ -75,7 +78,7 @@ it.skipIf(postgresBin === null || process.platform !== 'linux')('a rotation', as
     mesh.nodes.map(async (node) => Number((await node.ready()).udp.split(':')[1])),
   )
   const old = await connectionsTo(ports)
-  const oldOnes = async () => (await connectionsTo(ports)).filter((from) => old.includes(from))
+  const oldOnes = async () => (await connectionsTo(ports)).filter((inode) => old.includes(inode))
 
   await rdb('keys:generate')
   await rdb('keys:install')
