@@ -79,6 +79,10 @@ export async function openAdvisoryLocks(deps: AdvisoryLocksDeps): Promise<Adviso
     }
     const open = async (peerId: string): Promise<KeeperLink> => {
       const stream = await mesh.open(peerId, LOCKS_PROTOCOL, AbortSignal.timeout(OPEN_TIMEOUT_MS))
+      if (stream.replaced?.aborted === true) {
+        stream.abort(new Error('the connection was replaced while the stream opened'))
+        return await open(peerId)
+      }
       const ended = new AbortController()
       const forget = (): void => {
         if (!ended.signal.aborted) opening.delete(peerId)

@@ -45,6 +45,8 @@ const AHEAD_FROM_MS = 15
 export class Fetcher {
   readonly #deps: FetcherDeps
   readonly #links = new Map<string, Promise<Link>>()
+  /** The entries of `#links` that have finished opening. */
+  readonly #opened = new Map<string, Link>()
   readonly #avoidedUntilMs = new Map<string, number>()
   readonly #windows = new WeakMap<Link, RequestWindow>()
   readonly #answers: Changes
@@ -73,8 +75,8 @@ export class Fetcher {
     this.#source = source.peerId
     // Only the requests for blocks keep to a limit of the bandwidth.
     const wantsLogEnd = this.#deps.bandwidthBytes === null
-    // No block is under way between two states, and all links are replaced at about the same time.
-    if (this.#states?.link.isReplaced === true) this.#closeLinks(() => true)
+    // No block is under way between two states, so closing a link here interrupts no request.
+    this.#closeLinks((peerId) => this.#opened.get(peerId)?.isReplaced === true)
     const link = await this.#link(source)
     if (this.#states?.link !== link) this.#states = new StateQueue(link, this.#deps.clock)
     const asksAhead = isWanted && wantsLogEnd && (source.roundTripMs ?? 0) >= AHEAD_FROM_MS
@@ -186,13 +188,16 @@ export class Fetcher {
     const known = this.#links.get(peer.peerId)
     const opening = known ?? Link.open({ ...this.#deps, peer, streams: peers.streams }, signal)
     const forget = (): void => {
-      if (this.#links.get(peer.peerId) === opening) this.#links.delete(peer.peerId)
+      if (this.#links.get(peer.peerId) !== opening) return
+      this.#links.delete(peer.peerId)
+      this.#opened.delete(peer.peerId)
     }
     this.#links.set(peer.peerId, opening)
     const link = await opening.catch((error: unknown) => {
       forget()
       throw error
     })
+    if (this.#links.get(peer.peerId) === opening) this.#opened.set(peer.peerId, link)
     if (link.isOpen || known === undefined) return link
     forget()
     return await this.#link(peer)
@@ -202,6 +207,7 @@ export class Fetcher {
     for (const [peerId, opening] of this.#links) {
       if (!isUnused(peerId)) continue
       this.#links.delete(peerId)
+      this.#opened.delete(peerId)
       this.#avoidedUntilMs.delete(peerId)
       // Whoever began a failed opening has got its error.
       opening.then((link) => link.close()).catch(() => undefined)

@@ -88,7 +88,7 @@ export class Rekeying {
         isDone = false
         const deadlineMs = Math.max(...stale.map((connection) => this.#deadlineOf(connection)))
         if (stale.length < all.length) this.#retire(peerId, stale)
-        else this.#renew(peerId, deadlineMs)
+        else this.#renew(peerId, stale, deadlineMs)
       }
       if (!isDone) this.#arm()
     })
@@ -112,7 +112,9 @@ export class Rekeying {
     return deadlineMs
   }
 
-  #renew(peerId: string, deadlineMs: number): void {
+  #renew(peerId: string, stale: readonly Connection[], deadlineMs: number): void {
+    // If a replacement has broken, new streams open on the old connections, and must be told too.
+    for (const connection of stale) this.#replaced.delete(connection)
     const { clock, self, hangUp } = this.#deps
     const nowMs = clock.nowMs()
     if (nowMs >= deadlineMs) return hangUp(peerId)
