@@ -12,11 +12,17 @@ import type { PooledConnection } from './pool/pooled-connection.ts'
 import { PostgresTransaction } from './connections/engine-transaction.ts'
 import type { TimelineCheck } from './connections/timeline-check.ts'
 import type { QueryRun } from './connections/query-run.ts'
+import { readAhead } from './results/read-ahead.ts'
 import type { RunResults } from './results/run-results.ts'
 import { isConnectionLost, meshErrorOf, transactionErrorOf } from './server-error.ts'
 import { primaryReadError, readOnlyTransactionError } from '../engine-errors.ts'
 import type { ServerPositions } from './server-positions.ts'
-import { changesData, checkStrings, type StatementClassifier } from './statements/classifier.ts'
+import {
+  changesData,
+  checkStrings,
+  type Inspection,
+  type StatementClassifier,
+} from './statements/classifier.ts'
 import { checkBehindPooler } from './statements/statement-policy.ts'
 import { connectionSlots } from './connections/connection-slots.ts'
 import type { Semaphore } from '../../base/semaphore.ts'
@@ -157,6 +163,7 @@ export class Transactions {
       checkStrings(request.sql, reported)
       await this.#deps.classifier.checkHarmless(request.sql)
     }
+    run.mustComplete = transactionAccess === 'write' && (await this.#mayWriteLater(inspection))
     const fail = async (error: unknown): Promise<MeshError> => {
       const isOverdue = performance.now() - startedMs >= timeoutMs
       await run.fail()
@@ -176,14 +183,26 @@ export class Transactions {
       return run.end()
     }
     try {
-      const result = await this.#deps.results.ofStatement(run, request, inspection, {
+      let result = await this.#deps.results.ofStatement(run, request, inspection, {
         finish,
         fail,
       })
+      // Fetch all rows now, because a reader who leaves early would stop the write halfway.
+      if (run.mustComplete && !run.isComplete)
+        result = { ...result, batches: await readAhead(result.batches, request.signal) }
       if (inspection.unreplicated === undefined || this.#deps.isPrimary()) return result
       return { ...result, warnings: [NOT_REPLICATED, ...(result.warnings ?? [])] }
     } catch (error) {
       throw await fail(error)
     }
+  }
+
+  /**
+   * Whether a statement may still write or lock rows after its first row. The server computes a
+   * SELECT only as far as its rows are fetched, but runs all other statements whole.
+   */
+  async #mayWriteLater({ access, facts }: Inspection): Promise<boolean> {
+    if (facts.kind !== 'SelectStmt') return false
+    return access === 'write' || (await this.#deps.classifier.showsWrite(facts))
   }
 }

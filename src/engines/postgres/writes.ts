@@ -110,7 +110,9 @@ class Write {
       fail: (error) => (isDelivered ? fail(error) : Promise.resolve(error as Error)),
     })
     const isDone = isDoneByFirstRow(inspection.facts)
-    const batches = isDone ? await readAhead(result.batches, request.signal) : result.batches
+    // Programs rarely read the result of a write, so the commit must not wait for the reader.
+    const runsAhead = isDone || (!run.isEnding && (await classifier.showsWrite(inspection.facts)))
+    const batches = runsAhead ? await readAhead(result.batches, request.signal) : result.batches
     isDelivered = true
     this.#isDone = isDone
     if (this.#isDone) run.graceMs = GRACE_MS

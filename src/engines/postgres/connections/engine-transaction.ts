@@ -1,7 +1,8 @@
 /**
  * A transaction of several statements, which holds a pooled connection until it ends. Abandoning a
- * result closes its portal, and the transaction survives. A statement that the server cancels or
- * refuses breaks the transaction; the server then accepts only a rollback.
+ * result closes its portal, and the transaction survives, unless that stops a write halfway. A
+ * statement that the server cancels or refuses breaks the transaction; the server then accepts only
+ * a rollback.
  *
  * The server gets its own idle and statement timeouts, in case the node hangs.
  */

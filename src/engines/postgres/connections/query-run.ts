@@ -58,6 +58,8 @@ export class QueryRun implements RowReceiver {
   tag: string | null = ''
   /** How long the server may go on after `end`, before the statement is cancelled. */
   graceMs = 0
+  /** If true, the run counts as failed when it ends before the server has computed all rows. */
+  mustComplete = false
   readonly #deps: QueryRunDeps
   readonly #ended = Promise.withResolvers<void>()
   readonly #onAbort = guarded((): void => background(this.end()))
@@ -233,6 +235,7 @@ export class QueryRun implements RowReceiver {
     const { on, signal, closesPortal = false, onEnd } = this.#deps
     clearTimeout(this.#timer)
     signal.removeEventListener('abort', this.#onAbort)
+    this.#hasFailed ||= this.mustComplete && !this.isComplete
     const handleEnd = (error: Error | null): void => {
       const hasFailed = this.#hasFailed || error !== null
       this.#ended.resolve(onEnd({ hasFailed, wasCancelled: this.#wasCancelled }))

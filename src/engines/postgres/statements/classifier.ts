@@ -188,6 +188,11 @@ export class StatementClassifier {
     return (elsewhere ?? this.#code).withColumnCalls(kinds, sql)
   }
 
+  /** Whether the functions and views that a statement names show a write in their code. */
+  async showsWrite(facts: StatementFacts): Promise<boolean> {
+    return ((await this.#code.effectsOf(facts)) & Effect.writes) !== 0
+  }
+
   /** Checks a statement of a read-only client. @throws MeshError ERR_FORBIDDEN */
   async checkHarmless(sql: string): Promise<void> {
     const forms = await this.formsOf(sql)

@@ -14,6 +14,8 @@ const ALL_FORMATS = 0xff
 const INSERT_MANY = 'INSERT INTO items SELECT generate_series(1, 100000) RETURNING n'
 /** The node keeps a part of this result in a temporary file. */
 const INSERT_LARGE = `${INSERT_MANY}, repeat('x', 200)`
+const ADD_MANY = 'SELECT add(n) FROM generate_series(1, 100000) n'
+const ADD_LARGE = "SELECT add(n), repeat('x', 200) FROM generate_series(1, 100000) n"
 const request = (sql: string, signal = never): EngineRequest => ({
   sql,
   parameters: [],
@@ -31,6 +33,8 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     await server.sql(`CREATE TABLE items (n int); CREATE TABLE gate (); CREATE TABLE naps (n int);
       CREATE FUNCTION add(int) RETURNS int LANGUAGE sql
         AS 'INSERT INTO items VALUES ($1) RETURNING n';
+      CREATE VIEW adding AS ${ADD_MANY};
+      CREATE FUNCTION unmarked(int) RETURNS int LANGUAGE sql AS 'SELECT 1 / (100000 - $1)';
       CREATE FUNCTION gated() RETURNS int STABLE LANGUAGE plpgsql
         AS 'BEGIN RETURN (SELECT count(*) FROM gate); END';
       CREATE FUNCTION nap() RETURNS trigger LANGUAGE plpgsql
@@ -98,8 +102,59 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     },
   )
 
-  it('undoes a SELECT that still writes when its reader leaves', async () => {
-    await leave(await engine.execute(request('SELECT add(n) FROM generate_series(1, 100000) n')))
+  it.each([10_000, 100_000])(
+    'commits a SELECT that writes %i rows before they are read',
+    async (n) => {
+      const result = await engine.execute(request(`SELECT add(n) FROM generate_series(1, ${n}) n`))
+      const committed = await count()
+      expect([committed, (await collect(result)).rows.length]).toEqual([String(n), n])
+    },
+  )
+
+  it('computes only the rows that are read of a volatile function that shows no write', async () => {
+    // The last row divides by zero.
+    const sql = 'SELECT unmarked(n) FROM generate_series(1, 100000) n'
+    await leave(await engine.execute(request(sql)))
+    await expect(collect(await engine.execute(request(sql)))).rejects.toMatchObject({
+      details: { kind: '22012' },
+    })
+  })
+
+  it('undoes a SELECT that writes without room for its rows when its reader leaves', async () => {
+    vi.stubEnv('TMPDIR', '/dev/null')
+    onTestFinished(() => void vi.unstubAllEnvs())
+    await leave(await engine.execute(request(ADD_LARGE)))
+    const transaction = await begin()
+    await leave(await transaction.execute(request(ADD_LARGE)))
+    await expect(transaction.commit()).rejects.toMatchObject({ code: 'ERR_TRANSACTION_ABORTED' })
+    expect(await count()).toBe('0')
+  })
+
+  it.each([ADD_MANY, ADD_LARGE, 'TABLE adding'])(
+    'commits all writes of %s in a transaction, although its reader leaves',
+    async (sql) => {
+      const transaction = await begin()
+      await leave(await transaction.execute(request(sql)))
+      await transaction.commit()
+      expect(await count()).toBe('100000')
+    },
+  )
+
+  it('locks all rows of a SELECT FOR UPDATE whose reader leaves', async () => {
+    await server.sql(INSERT_MANY.replace(' RETURNING n', ''))
+    const transaction = await begin()
+    onTestFinished(() => transaction.rollback())
+    await leave(await transaction.execute(request('SELECT n FROM items FOR UPDATE')))
+    expect(await count('(SELECT FROM items FOR UPDATE SKIP LOCKED) free')).toBe('0')
+  })
+
+  it('reports a late error of a SELECT that writes in a transaction', async () => {
+    const transaction = await begin()
+    const sql = 'SELECT add(n), 1 / (50000 - n) FROM generate_series(1, 50000) n'
+    await expect(transaction.execute(request(sql)).then(leave)).rejects.toMatchObject({
+      details: { kind: '22012' },
+    })
+    await expect(transaction.commit()).rejects.toMatchObject({ code: 'ERR_TRANSACTION_ABORTED' })
     expect(await count()).toBe('0')
   })
 
