@@ -38,7 +38,7 @@ export function overloadConsequence(
       ? 'its peers are busy or far away, so only reads that they would answer much sooner go to them'
       : 'its queries stay, since no peer can take them'
   return cheapReads?.databases.some((name) => served.has(name)) === true
-    ? 'its short reads stay, since forwarding them would cost more, and only longer reads go to peers'
+    ? 'its short reads stay while forwarding them would cost more, and other reads go to peers'
     : 'a share of its reads goes to peers'
 }
 
