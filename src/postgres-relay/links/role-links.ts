@@ -26,6 +26,8 @@ export class RoleLinks {
   #role: RoleLogin
   /** Set once a replica has refused the role. The primary then takes the session's reads. */
   #avoidsReplicas = false
+  /** Set once a peer was chosen for a role without a password, which no peer admits. */
+  #avoidsPeers = false
   /** The primary's refusal of the role. The same password is not tried again. */
   #refusal: ServerRefusal | null = null
 
@@ -93,24 +95,39 @@ export class RoleLinks {
     const { targets } = this.#deps
     if (this.#refusal !== null) throw this.#refusal
     const access = this.#avoidsReplicas && this.#hasPrimary() ? 'write' : asked.access
-    const tried = { isPrimary: false }
+    const staysHere = this.#avoidsPeers && access === 'read'
+    const tried = { isPrimary: false, peerId: '' }
     try {
       return await targets.take({
         ...asked,
+        ...(staysHere && { hints: { ...asked.hints, localOnly: true, preferRemote: false } }),
         access,
         role: this.#role,
         connect: (target) => {
           tried.isPrimary = target.isPrimary
+          tried.peerId = target.peerId
           return asked.connect?.(target) ?? target.open(access)
         },
       })
     } catch (error) {
       if (!(error instanceof ServerRefusal)) throw error
+      if (access === 'read' && !staysHere && this.#isTrustedOnlyHere(tried.peerId)) {
+        this.#avoidsPeers = true
+        return await this.take(asked)
+      }
       if (tried.isPrimary && error.report['C'] !== TOO_MANY_CONNECTIONS) this.#refusal = error
       if (tried.isPrimary || access === 'write' || !this.#hasPrimary()) throw error
       this.#avoidsReplicas = true
       return await this.take({ ...asked, access: 'write' })
     }
+  }
+
+  /** Whether the local server has admitted the role without a password, and `peerId` is a peer. */
+  #isTrustedOnlyHere(peerId: string): boolean {
+    const { password, keys, isAccepted } = this.#role
+    if (isAccepted !== true || password !== null || keys !== undefined) return false
+    const owner = this.#deps.targets.ownerOf(this.#deps.database)
+    return owner.local !== null && owner.copyAt(peerId)?.engine === null
   }
 
   #hasPrimary(): boolean {

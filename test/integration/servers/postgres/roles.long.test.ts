@@ -42,6 +42,8 @@ ALTER TABLE notes ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON notes USING (owner = current_user);
 GRANT SELECT, UPDATE ON notes TO ann;
 GRANT SELECT ON notes TO bob;
+CREATE TABLE notes_for_all AS SELECT 1 AS n;
+GRANT SELECT ON notes_for_all TO PUBLIC;
 CREATE TABLE salaries AS SELECT 1 AS amount;
 GRANT SELECT ON salaries TO app`
 const HBA = [
@@ -282,6 +284,23 @@ describe.skipIf(postgresBin === null).each(['in clear', 'by SCRAM'])('roles=serv
       code: '28000',
       message: expect.stringContaining('checks no password') as string,
     })
+  })
+
+  it("keeps a trusted role's reads at the local replica, since no peer admits the role", async () => {
+    const { row } = await logIn('replica', 'trusted')
+    const withPassword = await logIn('replica', 'ann')
+    const where = 'SELECT inet_server_port() AS port FROM notes_for_all'
+    await nodes.replica.drill(99)
+    try {
+      await until(
+        'a moved read',
+        async () => (await withPassword.row(where))?.['port'] === primary.port,
+      )
+      await row("SET reedbase.route = 'prefer-remote'")
+      for (let turn = 0; turn < 3; turn++) expect(await row(where)).toEqual({ port: replica.port })
+    } finally {
+      await nodes.replica.drill(10, 10)
+    }
   })
 
   it('takes a verifier with many iterations', async () => {
