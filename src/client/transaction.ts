@@ -7,7 +7,6 @@ import { randomBytes } from 'node:crypto'
 import { MeshError, notStarted } from '../base/errors.ts'
 import { isDatabaseName } from '../base/name-forms.ts'
 import { type EngineBatch, readToEnd } from '../query-protocol/results/encoded-result.ts'
-import { PassedBatches } from '../query-protocol/passed-batches.ts'
 import { writeParts } from '../query-protocol/across-databases.ts'
 import { transactionLoss } from '../query-protocol/transaction-loss.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
@@ -17,6 +16,7 @@ import { firstWord, looksLikeRead } from '../sql/statements.ts'
 import { withCallerStack } from './caller-stack.ts'
 import { openResult } from './open-result.ts'
 import { toRequest } from './request.ts'
+import { StatementResults } from './statement-results.ts'
 import type {
   IsolationLevel,
   QueryResult,
@@ -85,8 +85,7 @@ class OpenTransaction implements Transaction {
   #over: unknown = null
   /** Databases in which a write was reported as stopped. The engine may have finished it. */
   readonly #stoppedIn = new Set<string>()
-  /** The result of the last statement in each database. */
-  readonly #batches = new Map<string, AsyncIterator<EngineBatch>>()
+  readonly #results = new StatementResults()
 
   private constructor(
     send: SendRequest,
@@ -169,9 +168,7 @@ class OpenTransaction implements Transaction {
           if (this.#stoppedIn.has(database) && firstWord(sql, 'unknown') === 'ROLLBACK')
             this.#stoppedIn.delete(database)
           const explain = (error: unknown): unknown => noteStop(this.#failed(error, 'statement'))
-          const batches = new PassedBatches(response.batches, { explain })
-          this.#batches.set(database, batches)
-          return { ...response, batches }
+          return this.#results.add(response, explain)
         },
         (error: unknown) => {
           throw noteStop(error)
@@ -198,8 +195,8 @@ class OpenTransaction implements Transaction {
 
   /** @throws MeshError */
   async commit(): Promise<void> {
+    await this.#results.close()
     if (this.#over !== null) throw this.#over
-    for (const batches of this.#batches.values()) await batches.return?.()
     if (this.#stoppedIn.size > 0) {
       await this.rollback()
       throw notStarted(
@@ -221,12 +218,14 @@ class OpenTransaction implements Transaction {
 
   /** Never rejects: if the node does not get the rollback, it rolls back when the begin closes. */
   async rollback(): Promise<void> {
-    if (this.#over !== null) return
-    const rollingBack = this.#step('rollback', { sql: 'ROLLBACK' })
-    this.#over = endedError()
-    // Wait for it, so that an immediate retry finds no locks.
-    await Promise.allSettled([rollingBack])
-    await this.#begin.return?.()
+    if (this.#over === null) {
+      const rollingBack = this.#step('rollback', { sql: 'ROLLBACK' })
+      this.#over = endedError()
+      // Wait for it, so that an immediate retry finds no locks.
+      await Promise.allSettled([rollingBack.then(({ batches }) => readToEnd(batches))])
+      await this.#begin.return?.()
+    }
+    await Promise.allSettled([this.#results.close()])
   }
 
   async #step(

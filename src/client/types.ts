@@ -155,8 +155,8 @@ export interface Transaction {
   /** The node that runs the transaction, and why. With several databases: that of one part. */
   readonly route: RouteReport | null
   /**
-   * Runs a statement. Read its result to the end, or leave the loop, before the next query. After a
-   * failed query the transaction can only be rolled back, wholly or to a savepoint.
+   * Runs a statement. Read a large result to its end, or leave the loop, before the next query.
+   * After a failed query the transaction can only be rolled back, wholly or to a savepoint.
    * @throws MeshError ERR_TRANSACTION_BUSY, ERR_TRANSACTION_ABORTED, ERR_TRANSACTION_LOST, and the
    * errors of any query
    */

@@ -20,7 +20,7 @@ import { guarded } from '../base/background.ts'
 import { loggedError } from '../query-protocol/logged-error.ts'
 import { PendingWrite } from '../query-protocol/write-outcome.ts'
 import { isHandedBack } from '../query-protocol/paused.ts'
-import { readAhead } from './read-ahead.ts'
+import { readAhead } from '../client/read-ahead.ts'
 
 export interface OwnQueriesDeps {
   readonly handler: QueryHandler

@@ -42,3 +42,14 @@ it('a transaction sets its isolation level before anything else', async () => {
     code: 'ERR_OPTION_INVALID',
   })
 })
+
+it('a transaction reads the answer to its rollback, which ends that query', async () => {
+  const rollback = { pulled: 0, released: false }
+  const send = ({ transaction }: QueryRequest): ReturnType<typeof answer> =>
+    transaction?.step === 'rollback'
+      ? Promise.resolve(respond([], rollback))
+      : answer(transaction?.step === 'begin')
+  const failure = new Error('the program has failed')
+  await expect(runTransaction(send, 'bank', () => Promise.reject(failure))).rejects.toBe(failure)
+  expect(rollback.released).toBe(true)
+})

@@ -5,6 +5,7 @@
 import { describe, expect, it } from 'vitest'
 import { runTransaction } from '../../../../src/client/transaction.ts'
 import type {
+  QueryResult,
   Transaction,
   TransactionOptions as ClientOptions,
 } from '../../../../src/client/types.ts'
@@ -417,6 +418,36 @@ describe('a transaction from a node without a copy', () => {
       't1 commit',
     ])
   })
+
+  it('keeps small results for a reader after the commit, and frees their queries', async () => {
+    const { client, here } = twoNodes()
+    const results = await client.transaction(async (transaction) => [
+      await transaction.query('one'),
+      await transaction.query('two'),
+    ])
+    await until('every query to have ended', () => here.server.inFlight === 0)
+    const rows = await Promise.all(results.map((result) => collect(result.rows())))
+    expect(rows).toEqual([[{ sql: 't1 one' }], [{ sql: 't1 two' }]])
+  })
+
+  it.each(['commit', 'rollback'])(
+    'fails the reader of a large result after the %s',
+    async (end) => {
+      const { client, log } = twoNodes()
+      const kept: QueryResult[] = []
+      await Promise.allSettled([
+        client.transaction(async (transaction) => {
+          kept.push(await transaction.query('big'))
+          if (end === 'rollback') throw new Error('the program has failed')
+        }),
+      ])
+      await until('the end of the statement', () => log.includes('t1 big is left'))
+      expect(log).toContain(`t1 ${end}`)
+      await expect(collect(kept[0]!.rows())).rejects.toMatchObject({
+        message: 'the transaction ended before this result was read',
+      })
+    },
+  )
 
   it('is rolled back when its function throws, and rejects with that error', async () => {
     const { client, log, here } = twoNodes()

@@ -10,18 +10,23 @@ type Step = IteratorResult<EngineBatch>
 /** Fetching stops at this size, so the rest of a large result waits for its reader. */
 const READ_AHEAD_BYTES = 64 << 10
 
-export function readAhead(response: QueryResponse): QueryResponse {
+export interface FetchedResponse extends QueryResponse {
+  /** Resolves when fetching stops: with true if the reader needs nothing more from the node. */
+  readonly isWhole: Promise<boolean>
+}
+
+export function readAhead(response: QueryResponse): FetchedResponse {
   const source = response.batches[Symbol.asyncIterator]()
   const fetched: Array<Promise<Step>> = []
   let hasReader = false
   let isRead = false
-  const fetchNext = (bytesSoFar: number): void => {
-    if (hasReader || bytesSoFar >= READ_AHEAD_BYTES) return
+  const fetchNext = (bytesSoFar: number): Promise<boolean> => {
+    if (hasReader || bytesSoFar >= READ_AHEAD_BYTES) return Promise.resolve(false)
     const step = source.next()
     fetched.push(step)
-    step.then(
+    return step.then(
       ({ done, value }) => done === true || fetchNext(bytesSoFar + Math.max(1, value.bytes.length)),
-      () => undefined, // The reader gets this error from `fetched`.
+      () => true, // The reader gets this error from `fetched`.
     )
   }
   const batches: AsyncIterableIterator<EngineBatch> = {
@@ -38,6 +43,6 @@ export function readAhead(response: QueryResponse): QueryResponse {
       return { done: true, value: undefined }
     },
   }
-  fetchNext(0)
-  return { ...response, batches, trailer: () => (isRead ? response.trailer() : null) }
+  const isWhole = fetchNext(0)
+  return { ...response, batches, isWhole, trailer: () => (isRead ? response.trailer() : null) }
 }
