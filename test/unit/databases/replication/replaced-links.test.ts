@@ -1,4 +1,4 @@
-/** A follower leaves each connection that was made with a removed key, whichever peer it leads to. */
+/** A follower leaves each connection of a removed key, whichever peer it leads to. */
 import { expect, it, onTestFinished } from 'vitest'
 import { digestOf, hashOf } from '../../../../src/databases/replication/hashes.ts'
 import { Fetcher } from '../../../../src/databases/replication/transfer/fetcher.ts'
