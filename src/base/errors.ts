@@ -45,7 +45,18 @@ export function errorMessage(error: unknown): string {
 
 export function toMeshError(error: unknown): MeshError {
   if (error instanceof MeshError) return error
-  return new MeshError('ERR_INTERNAL', errorMessage(error), { cause: error })
+  // Any call that opens a file can fail in this way, even an import, and that is no bug to report.
+  const advice = isOutOfDescriptors(error) ? { nextStep: RAISE_FILE_LIMIT } : {}
+  return new MeshError('ERR_INTERNAL', errorMessage(error), { cause: error, ...advice })
+}
+
+const RAISE_FILE_LIMIT =
+  'Raise the limit of open files with ulimit -n, or with LimitNOFILE in the systemd unit.'
+
+/** Whether a call has failed because its process, or the whole system, may open no more files. */
+export function isOutOfDescriptors(error: unknown): boolean {
+  const { code } = (error ?? {}) as NodeJS.ErrnoException
+  return code === 'EMFILE' || code === 'ENFILE'
 }
 
 export function toError(reason: unknown): Error {

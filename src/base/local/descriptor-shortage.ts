@@ -1,6 +1,6 @@
 /** Explains a failed connection to a running node by a lack of file descriptors. */
 import { readdir, readFile } from 'node:fs/promises'
-import { MeshError } from '../errors.ts'
+import { isOutOfDescriptors, MeshError } from '../errors.ts'
 import { isDataFolderLocked } from '../files/data-folder.ts'
 
 interface AskedNode {
@@ -13,7 +13,7 @@ export async function explainShortage(node: AskedNode, error: MeshError): Promis
   const { pid, dataDir } = node
   const details = { pid, path: dataDir, started: 'no' }
   const { code } = (error.cause ?? {}) as NodeJS.ErrnoException
-  if (code === 'EMFILE' || code === 'ENFILE')
+  if (isOutOfDescriptors(error.cause))
     return new MeshError(
       'ERR_NO_NODE',
       `this process has no free file descriptor to connect to the node on ${dataDir} (${code})`,
