@@ -1,15 +1,10 @@
 /** Commands and the library name the real cause of a failure. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { readFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../src/client/connect.ts'
-import {
-  type NodeProcess,
-  runRdb,
-  type RuntimeFile,
-  TestMesh,
-} from '../../support/processes/nodes.ts'
+import { type NodeProcess, runRdb, TestMesh, until } from '../../support/processes/nodes.ts'
 
 let mesh: TestMesh
 let node: NodeProcess
@@ -62,18 +57,14 @@ it('names the version of Node that the library needs, before any of its code run
 it.runIf(spawnSync('prlimit', ['--version']).status === 0)(
   'says that a running node has no free file descriptor',
   async () => {
-    const dataDir = join(mesh.folder, 'starved')
-    const rdb = (...args: string[]) => runRdb([...args, '--data-dir', dataDir])
-    // This returns after the whole start, which a node without descriptors would give up.
-    await rdb('start', '--background', '--listen', '127.0.0.1:0', '--http-listen', 'off')
-    const { pid } = JSON.parse(await readFile(join(dataDir, 'node.json'), 'utf8')) as RuntimeFile
+    const starved = await mesh.start('starved')
+    const { pid } = await starved.ready()
+    // A node without descriptors gives up its start. It creates this file when the start is over.
+    await until('the end of the start', () => existsSync(join(starved.dataDir, 'node.log')))
     const limit = (files: string) => execFileSync('prlimit', [`--pid=${pid}`, `--nofile=${files}:`])
-    onTestFinished(async () => {
-      limit('1024')
-      await rdb('stop')
-    })
     limit('20')
-    const { stderr } = await rdb('status')
+    onTestFinished(() => void limit('1024'))
+    const { stderr } = await starved.rdbHere(['status'])
     expect(stderr).toMatch(/runs, but has no free file descriptor: it may open 20 files/)
     expect(stderr).not.toContain('rdb start')
   },
