@@ -17,13 +17,8 @@ import type { RunResults } from './results/run-results.ts'
 import { isConnectionLost, meshErrorOf, transactionErrorOf } from './server-error.ts'
 import { primaryReadError, readOnlyTransactionError } from '../engine-errors.ts'
 import type { ServerPositions } from './server-positions.ts'
-import {
-  changesData,
-  checkStrings,
-  type Inspection,
-  type StatementClassifier,
-} from './statements/classifier.ts'
-import { checkBehindPooler } from './statements/statement-policy.ts'
+import { changesData, checkStrings, type StatementClassifier } from './statements/classifier.ts'
+import { checkBehindPooler, mayDefineCode } from './statements/statement-policy.ts'
 import { connectionSlots } from './connections/connection-slots.ts'
 import type { Semaphore } from '../../base/semaphore.ts'
 
@@ -56,16 +51,17 @@ export interface TransactionsDeps {
 interface StatementLimits {
   readonly access: Access
   readonly timeoutMs: number
-  readonly isPooled: boolean
   readonly isPart: boolean
   readonly isReadOnly: boolean
-  readonly reported: PooledConnection['reported']
+  readonly on: PooledConnection
 }
 
 export class Transactions {
   readonly #deps: TransactionsDeps
   /** A BEGIN waits here until the previous transaction has returned its connection. */
   readonly #slots: Semaphore
+  /** The connections whose open transaction may have defined code, which no other session sees. */
+  readonly #withOwnCode = new WeakSet<PooledConnection>()
 
   constructor(deps: TransactionsDeps) {
     this.#deps = deps
@@ -109,6 +105,7 @@ export class Transactions {
           // Clear the catalog caches after a rollback, too: they may hold changes that are undone.
           if (access === 'write') forget()
           this.#deps.atReplica.delete(on)
+          this.#withOwnCode.delete(on)
           pool.release(on, state, true)
           releaseSlot()
         },
@@ -117,10 +114,9 @@ export class Transactions {
           this.#start(run, request, {
             access,
             timeoutMs: timeoutMs ?? Infinity,
-            isPooled: !on.isDirect,
             isPart,
             isReadOnly,
-            reported: on.reported,
+            on,
           }),
       })
     } catch (error) {
@@ -143,27 +139,23 @@ export class Transactions {
   async #start(
     run: QueryRun,
     request: EngineRequest,
-    {
-      access: transactionAccess,
-      timeoutMs,
-      isPooled,
-      isPart,
-      isReadOnly,
-      reported,
-    }: StatementLimits,
+    { access: transactionAccess, timeoutMs, isPart, isReadOnly, on }: StatementLimits,
   ): Promise<EngineResult> {
     const startedMs = performance.now()
     const inspection = await this.#deps.classifier.inspect(request.sql, true)
-    if (isPooled) checkBehindPooler(inspection.facts)
+    if (!on.isDirect) checkBehindPooler(inspection.facts)
     if (transactionAccess === 'read' && changesData(inspection))
       throw readOnlyTransactionError({ started: 'no' })
     if (inspection.asksPrimary === true && !this.#deps.isPrimary())
       throw primaryReadError('transaction')
     if (isReadOnly) {
-      checkStrings(request.sql, reported)
+      checkStrings(request.sql, on.reported)
       await this.#deps.classifier.checkHarmless(request.sql)
     }
-    run.mustComplete = transactionAccess === 'write' && (await this.#mayWriteLater(inspection))
+    if (mayDefineCode(inspection.facts)) this.#withOwnCode.add(on)
+    // The server computes a SELECT only as far as its rows are fetched, and other statements whole.
+    // A SELECT counts as a write until its code has been checked below.
+    run.mustComplete = transactionAccess === 'write' && inspection.facts.kind === 'SelectStmt'
     const fail = async (error: unknown): Promise<MeshError> => {
       const isOverdue = performance.now() - startedMs >= timeoutMs
       await run.fail()
@@ -187,22 +179,16 @@ export class Transactions {
         finish,
         fail,
       })
+      run.mustComplete &&=
+        !run.isComplete &&
+        (this.#withOwnCode.has(on) || (await this.#deps.classifier.showsWrite(inspection)))
       // Fetch all rows now, because a reader who leaves early would stop the write halfway.
-      if (run.mustComplete && !run.isComplete)
+      if (run.mustComplete)
         result = { ...result, batches: await readAhead(result.batches, request.signal) }
       if (inspection.unreplicated === undefined || this.#deps.isPrimary()) return result
       return { ...result, warnings: [NOT_REPLICATED, ...(result.warnings ?? [])] }
     } catch (error) {
       throw await fail(error)
     }
-  }
-
-  /**
-   * Whether a statement may still write or lock rows after its first row. The server computes a
-   * SELECT only as far as its rows are fetched, but runs all other statements whole.
-   */
-  async #mayWriteLater({ access, facts }: Inspection): Promise<boolean> {
-    if (facts.kind !== 'SelectStmt') return false
-    return access === 'write' || (await this.#deps.classifier.showsWrite(facts))
   }
 }

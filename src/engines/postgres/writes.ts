@@ -111,7 +111,7 @@ class Write {
     })
     const isDone = isDoneByFirstRow(inspection.facts)
     // Programs rarely read the result of a write, so the commit must not wait for the reader.
-    const runsAhead = isDone || (!run.isEnding && (await classifier.showsWrite(inspection.facts)))
+    const runsAhead = isDone || (!run.isEnding && (await classifier.showsWrite(inspection)))
     const batches = runsAhead ? await readAhead(result.batches, request.signal) : result.batches
     isDelivered = true
     this.#isDone = isDone

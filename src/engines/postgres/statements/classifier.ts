@@ -188,9 +188,16 @@ export class StatementClassifier {
     return (elsewhere ?? this.#code).withColumnCalls(kinds, sql)
   }
 
-  /** Whether the functions and views that a statement names show a write in their code. */
-  async showsWrite(facts: StatementFacts): Promise<boolean> {
-    return ((await this.#code.effectsOf(facts)) & Effect.writes) !== 0
+  /**
+   * Whether a SELECT writes or locks rows, itself or in its functions and views. This asks the
+   * server whether its code has changed, so call it only for a large result.
+   */
+  async showsWrite({ access, facts }: Inspection): Promise<boolean> {
+    if (facts.writes) return true
+    const version = await this.codeVersion()
+    if (version !== null) await this.#code.catchUp(version)
+    if (this.#code.map === null) return access === 'write'
+    return ((await this.#code.effectsOf(facts)) & Effect.changesRows) !== 0
   }
 
   /** Checks a statement of a read-only client. @throws MeshError ERR_FORBIDDEN */

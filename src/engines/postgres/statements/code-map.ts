@@ -65,6 +65,8 @@ export const Effect = {
   readsForeignTable: 1 << 19,
   /** A function that shows a write, or has no body to look at. It must not be declared STABLE. */
   writes: 1 << 20,
+  /** Shows a write or a row lock. Unlike `writes`, it leaves out the harmless functions in C. */
+  changesRows: 1 << 21,
 } as const
 
 /**
@@ -72,13 +74,13 @@ export const Effect = {
  * that it calls, like effects, but only `subjectsOf` returns them.
  */
 const SUBJECTS: Readonly<Record<Subject, number>> = {
-  recovery: 1 << 21,
-  state: 1 << 22,
-  catalog: 1 << 23,
-  age: 1 << 24,
-  transactions: 1 << 25,
-  data: 1 << 26,
-  refusal: 1 << 27,
+  recovery: 1 << 22,
+  state: 1 << 23,
+  catalog: 1 << 24,
+  age: 1 << 25,
+  transactions: 1 << 26,
+  data: 1 << 27,
+  refusal: 1 << 28,
 }
 const EFFECTS = SUBJECTS.recovery - 1
 
@@ -117,6 +119,9 @@ export type StoredObject = readonly [
 
 /** The code of an extra row for a function whose cursor, as after DECLARE, cannot move. */
 export const RETURNS_CURSOR = 'refcursor'
+
+/** The code of an extra row for a view that has a clause such as FOR UPDATE. */
+export const LOCKS_ROWS = 'row_lock'
 
 export const SETVAL = 'setval('
 
@@ -222,8 +227,10 @@ export class CodeMap {
       }
       const isOpaque = kind === 'volatile' && !withBody.has(written)
       const body = kind === 'function' ? (code ?? '') : ''
-      if (isOpaque ? !HARMLESS_VOLATILE.has(name) : WRITES.test(body) || OTHER_WRITES.test(body))
-        this.#add(key, Effect.writes)
+      const showsWrite = WRITES.test(body) || OTHER_WRITES.test(body)
+      if (isOpaque ? !HARMLESS_VOLATILE.has(name) : showsWrite) this.#add(key, Effect.writes)
+      if (isOpaque ? !isHarmlessFunction(name) : showsWrite || code === LOCKS_ROWS)
+        this.#add(key, Effect.changesRows)
       if (isOpaque ? !isHarmlessFunction(name) : showsEscape(code ?? ''))
         this.#add(key, Effect.escapes)
       if (

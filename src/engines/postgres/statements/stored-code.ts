@@ -2,7 +2,7 @@
  * Keeps the map of a database's stored code up to date. Reading all code is slow, so the server is
  * usually asked only for a version: a sum that changes with each definition.
  */
-import { CodeMap, RETURNS_CURSOR, type StoredObject } from './code-map.ts'
+import { CodeMap, LOCKS_ROWS, RETURNS_CURSOR, type StoredObject } from './code-map.ts'
 
 /** Objects with a lower OID belong to PostgreSQL itself. */
 const FIRST_USER_OID = 16_384
@@ -92,6 +92,8 @@ WITH stored AS (
     FROM trees JOIN pg_class ON oid = relation WHERE tree ~ '${TIME_KEYWORD}|${DATE_KEYWORD}|${TEXT_TO_TIME}'
   UNION ALL SELECT kind, relname, 'age(xmin)' FROM trees JOIN pg_class ON oid = relation
     WHERE tree LIKE '%:funcid ${XID_AGE_OID} %'
+  UNION ALL SELECT kind, relname, '${LOCKS_ROWS}' FROM trees JOIN pg_class ON oid = relation
+    WHERE tree LIKE '%:hasForUpdate true %'
   UNION ALL SELECT kind, relname, 'tablesample' FROM trees JOIN pg_class ON oid = relation
     WHERE tree LIKE '%{TABLESAMPLECLAUSE %'
   UNION ALL SELECT kind, relname, 'transaction_read_only' FROM trees JOIN pg_class ON oid = relation

@@ -16,6 +16,8 @@ const INSERT_MANY = 'INSERT INTO items SELECT generate_series(1, 100000) RETURNI
 const INSERT_LARGE = `${INSERT_MANY}, repeat('x', 200)`
 const ADD_MANY = 'SELECT add(n) FROM generate_series(1, 100000) n'
 const ADD_LARGE = "SELECT add(n), repeat('x', 200) FROM generate_series(1, 100000) n"
+const writer = (name: string): string => `CREATE OR REPLACE FUNCTION ${name}(int) RETURNS int
+  LANGUAGE sql AS 'INSERT INTO items VALUES ($1) RETURNING n'`
 const request = (sql: string, signal = never): EngineRequest => ({
   sql,
   parameters: [],
@@ -34,7 +36,9 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
       CREATE FUNCTION add(int) RETURNS int LANGUAGE sql
         AS 'INSERT INTO items VALUES ($1) RETURNING n';
       CREATE VIEW adding AS ${ADD_MANY};
-      CREATE FUNCTION unmarked(int) RETURNS int LANGUAGE sql AS 'SELECT 1 / (100000 - $1)';
+      CREATE VIEW locking AS SELECT n FROM items FOR UPDATE;
+      CREATE EXTENSION "uuid-ossp"; CREATE EXTENSION pgcrypto;
+      CREATE FUNCTION unmarked(int) RETURNS int LANGUAGE sql AS 'SELECT $1';
       CREATE FUNCTION gated() RETURNS int STABLE LANGUAGE plpgsql
         AS 'BEGIN RETURN (SELECT count(*) FROM gate); END';
       CREATE FUNCTION nap() RETURNS trigger LANGUAGE plpgsql
@@ -111,14 +115,52 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     },
   )
 
-  it('computes only the rows that are read of a volatile function that shows no write', async () => {
-    // The last row divides by zero.
-    const sql = 'SELECT unmarked(n) FROM generate_series(1, 100000) n'
-    await leave(await engine.execute(request(sql)))
-    await expect(collect(await engine.execute(request(sql)))).rejects.toMatchObject({
-      details: { kind: '22012' },
-    })
+  it.each(['unmarked(n)', 'gen_random_uuid()', 'uuid_generate_v4()', 'gen_random_bytes(8)'])(
+    'computes only the rows that are read of %s, which is volatile but does not write',
+    async (call) => {
+      // The last row divides by zero.
+      const sql = `SELECT ${call}, 1 / (100000 - n) FROM generate_series(1, 100000) n`
+      await leave(await engine.execute(request(sql)))
+      const transaction = await begin()
+      await transaction.execute(request('CREATE TEMP TABLE scratch ()'))
+      await transaction.execute(request('INSERT INTO items VALUES (1)'))
+      await leave(await transaction.execute(request(sql)))
+      await transaction.commit()
+      expect(await count()).toBe('1')
+      await expect(collect(await engine.execute(request(sql)))).rejects.toMatchObject({
+        details: { kind: '22012' },
+      })
+    },
+  )
+
+  it.each([
+    [writer('own_add'), 'SELECT own_add(n) FROM generate_series(1, 100000) n'],
+    [writer('pg_temp.own_add'), 'SELECT pg_temp.own_add(n) FROM generate_series(1, 100000) n'],
+    [`CREATE VIEW own_adding AS ${ADD_MANY}`, 'TABLE own_adding'],
+    [`DO $$BEGIN CREATE VIEW hidden AS ${ADD_MANY}; END$$`, 'TABLE hidden'],
+  ])('commits all writes of code that the transaction has made by %s', async (definition, sql) => {
+    const transaction = await begin()
+    await transaction.execute(request(definition))
+    await leave(await transaction.execute(request(sql)))
+    await transaction.commit()
+    expect(await count()).toBe('100000')
   })
+
+  it.each(['alone', 'in a transaction'])(
+    'commits all writes of a function that has just begun to write, %s',
+    async (how) => {
+      const sql = 'SELECT changing(n) FROM generate_series(1, 100000) n'
+      await server.sql(`CREATE OR REPLACE FUNCTION changing(int) RETURNS int LANGUAGE sql
+        AS 'SELECT $1'`)
+      await engine.mayVary(sql)
+      await leave(await engine.execute(request(sql)))
+      await server.sql(writer('changing'))
+      const transaction = how === 'alone' ? null : await begin()
+      await leave(await (transaction ?? engine).execute(request(sql)))
+      await transaction?.commit()
+      expect(await count()).toBe('100000')
+    },
+  )
 
   it('undoes a SELECT that writes without room for its rows when its reader leaves', async () => {
     vi.stubEnv('TMPDIR', '/dev/null')
@@ -140,13 +182,16 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     },
   )
 
-  it('locks all rows of a SELECT FOR UPDATE whose reader leaves', async () => {
-    await server.sql(INSERT_MANY.replace(' RETURNING n', ''))
-    const transaction = await begin()
-    onTestFinished(() => transaction.rollback())
-    await leave(await transaction.execute(request('SELECT n FROM items FOR UPDATE')))
-    expect(await count('(SELECT FROM items FOR UPDATE SKIP LOCKED) free')).toBe('0')
-  })
+  it.each(['SELECT n FROM items FOR UPDATE', 'TABLE locking'])(
+    'locks all rows of %s, although its reader leaves',
+    async (sql) => {
+      await server.sql(INSERT_MANY.replace(' RETURNING n', ''))
+      const transaction = await begin()
+      onTestFinished(() => transaction.rollback())
+      await leave(await transaction.execute(request(sql)))
+      expect(await count('(SELECT FROM items FOR UPDATE SKIP LOCKED) free')).toBe('0')
+    },
+  )
 
   it('reports a late error of a SELECT that writes in a transaction', async () => {
     const transaction = await begin()

@@ -26,19 +26,19 @@ const map = new CodeMap([
 
 it.each([
   ['SELECT random() FROM order_view', ''],
-  ["SELECT nextval('s')", 'runs escapes tiesTransaction writes'],
+  ["SELECT nextval('s')", 'runs escapes tiesTransaction writes changesRows'],
   ['SELECT t.add FROM t', 'runs'],
   [
     'SELECT local_tenant(1, 2), rename(1)',
-    'runs escapes tiesTransaction hidesLocalSetting usesSequence readsForeignTable writes',
+    'runs escapes tiesTransaction hidesLocalSetting usesSequence readsForeignTable writes changesRows',
   ],
   ['SELECT tenant(1)', 'runs leavesState tiesTransaction'],
   [
     'SELECT enter (1)',
-    'runs leavesState pins hidesSetting tiesTransaction readsForeignTable writes',
+    'runs leavesState pins hidesSetting tiesTransaction readsForeignTable writes changesRows',
   ],
-  ['INSERT INTO orders', 'runs leavesState pins usesSequence writes'],
-  ['SELECT "order"()', 'runs leavesState pins usesSequence writes'],
+  ['INSERT INTO orders', 'runs leavesState pins usesSequence writes changesRows'],
+  ['SELECT "order"()', 'runs leavesState pins usesSequence writes changesRows'],
   ['TABLE locker', 'locks'],
   ['TABLE standbys', 'asksOwnServer'],
   ['TABLE cached_again', 'needsPrimary'],
