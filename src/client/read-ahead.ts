@@ -18,10 +18,10 @@ export interface FetchedResponse extends QueryResponse {
 export function readAhead(response: QueryResponse): FetchedResponse {
   const source = response.batches[Symbol.asyncIterator]()
   const fetched: Array<Promise<Step>> = []
-  let hasReader = false
+  let isLeft = false
   let isRead = false
   const fetchNext = (bytesSoFar: number): Promise<boolean> => {
-    if (hasReader || bytesSoFar >= READ_AHEAD_BYTES) return Promise.resolve(false)
+    if (isLeft || bytesSoFar >= READ_AHEAD_BYTES) return Promise.resolve(false)
     const step = source.next()
     fetched.push(step)
     return step.then(
@@ -32,13 +32,12 @@ export function readAhead(response: QueryResponse): FetchedResponse {
   const batches: AsyncIterableIterator<EngineBatch> = {
     [Symbol.asyncIterator]: () => batches,
     next: async () => {
-      hasReader = true
       const step = await (fetched.shift() ?? source.next())
       isRead = step.done === true
       return step
     },
     return: async () => {
-      hasReader = true
+      isLeft = true
       await source.return?.()
       return { done: true, value: undefined }
     },

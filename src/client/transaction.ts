@@ -86,6 +86,8 @@ class OpenTransaction implements Transaction {
   /** Databases in which a write was reported as stopped. The engine may have finished it. */
   readonly #stoppedIn = new Set<string>()
   readonly #results = new StatementResults()
+  /** The statements that the node has not yet answered. */
+  readonly #unanswered = new Set<Promise<unknown>>()
 
   private constructor(
     send: SendRequest,
@@ -156,25 +158,32 @@ class OpenTransaction implements Transaction {
     const database = this.#databaseOf(options)
     const { timeoutMs = stepTimeoutMsDefault, signal, ...rest } = options
     const { parameters } = toRequest(sql, { ...rest, timeoutMs })
-    const noteStop = (error: unknown): unknown => {
-      if (error instanceof MeshError && isStop(error) && !looksLikeRead(sql))
-        this.#stoppedIn.add(database)
+    const noteStop = (error: unknown, mayWrite: boolean): unknown => {
+      if (mayWrite && error instanceof MeshError && isStop(error)) this.#stoppedIn.add(database)
       return error
     }
-    return await openResult(
-      this.#step('statement', { database, sql, parameters, timeoutMs }, signal).then(
-        (response) => {
-          // ROLLBACK TO a savepoint has undone the stopped write.
-          if (this.#stoppedIn.has(database) && firstWord(sql, 'unknown') === 'ROLLBACK')
-            this.#stoppedIn.delete(database)
-          const explain = (error: unknown): unknown => noteStop(this.#failed(error, 'statement'))
-          return this.#results.add(response, explain)
-        },
-        (error: unknown) => {
-          throw noteStop(error)
-        },
-      ),
+    const answer: Promise<QueryResponse> = this.#step(
+      'statement',
+      { database, sql, parameters, timeoutMs },
+      signal,
+    ).then(
+      (response) => {
+        this.#unanswered.delete(answer)
+        // ROLLBACK TO a savepoint has undone the stopped write.
+        if (this.#stoppedIn.has(database) && firstWord(sql, 'unknown') === 'ROLLBACK')
+          this.#stoppedIn.delete(database)
+        const explain = (error: unknown): unknown =>
+          noteStop(this.#failed(error, 'statement'), !looksLikeRead(sql))
+        return this.#results.add(response, explain)
+      },
+      (error: unknown) => {
+        this.#unanswered.delete(answer)
+        // Even a SELECT may have written, through a function.
+        throw noteStop(error, this.#request.access === 'write')
+      },
     )
+    this.#unanswered.add(answer)
+    return await openResult(answer)
   }
 
   /** @throws MeshError ERR_OPTION_INVALID */
@@ -196,12 +205,17 @@ class OpenTransaction implements Transaction {
   /** @throws MeshError */
   async commit(): Promise<void> {
     await this.#results.close()
+    // The commit must not overtake a statement that the program has not awaited.
+    for (const answer of this.#unanswered) {
+      await Promise.allSettled([answer])
+      await this.#results.close()
+    }
     if (this.#over !== null) throw this.#over
     if (this.#stoppedIn.size > 0) {
       await this.rollback()
       throw notStarted(
         'ERR_TRANSACTION_ABORTED',
-        'a write of the transaction timed out or was cancelled, so nothing was kept',
+        'a statement of the transaction timed out or was cancelled, so nothing was kept',
       )
     }
     const committing = this.#step('commit', { sql: 'COMMIT' })

@@ -181,6 +181,18 @@ export function describeEngineTransactions(
       expect(await amounts()).toEqual([100, 100])
     })
 
+    it('does not blame the SQL of a write that a rollback has stopped', async () => {
+      // The later rollbacks meet later steps of the statement.
+      for (let turns = 1; turns < 2_000; turns = Math.ceil(turns * 1.15)) {
+        const transaction = await begin()
+        const insert = execute(transaction, 'INSERT INTO accounts VALUES (3, 100)')
+        const outcome = insert.then(() => 'done').catch(({ code }: { code: string }) => code)
+        for (let turn = 0; turn < turns; turn++) await new Promise(setImmediate)
+        await transaction.rollback()
+        expect(await outcome).toMatch(/^(?:done|ERR_QUERY_CANCELLED|ERR_TRANSACTION_LOST)$/)
+      }
+    })
+
     it('is rolled back when its signal aborts, during and between statements', async () => {
       for (const isComputing of [false, true]) {
         const controller = new AbortController()

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { MeshError } from '../../../src/base/errors.ts'
 import { runTransaction } from '../../../src/client/transaction.ts'
 import type { TransactionOptions } from '../../../src/client/types.ts'
 import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
@@ -52,4 +53,32 @@ it('a transaction reads the answer to its rollback, which ends that query', asyn
   const failure = new Error('the program has failed')
   await expect(runTransaction(send, 'bank', () => Promise.reject(failure))).rejects.toBe(failure)
   expect(rollback.released).toBe(true)
+})
+
+it('a transaction is not committed after a stopped SELECT, which may have written', async () => {
+  const steps: unknown[] = []
+  const send = ({ transaction }: QueryRequest): ReturnType<typeof answer> => {
+    steps.push(transaction?.step)
+    return transaction?.step === 'statement'
+      ? Promise.reject(new MeshError('ERR_QUERY_TIMEOUT', 'too late'))
+      : answer(transaction?.step === 'begin')
+  }
+  await expect(
+    runTransaction(send, 'bank', (tx) => tx.query('SELECT pay(30)').catch(() => null)),
+  ).rejects.toMatchObject({ code: 'ERR_TRANSACTION_ABORTED' })
+  expect(steps).toEqual(['begin', 'statement', 'rollback'])
+})
+
+it('a commit waits for the statements that the program has not awaited', async () => {
+  const answered: string[] = []
+  const send = async ({ sql, transaction }: QueryRequest): ReturnType<typeof answer> => {
+    if (transaction?.step === 'statement') await new Promise(setImmediate)
+    answered.push(sql)
+    return await answer(transaction?.step === 'begin')
+  }
+  await runTransaction(send, 'bank', (tx) => {
+    for (const table of ['a', 'b']) void tx.query(`DELETE FROM ${table}`)
+    return Promise.resolve()
+  })
+  expect(answered).toEqual(['BEGIN', 'DELETE FROM a', 'DELETE FROM b', 'COMMIT'])
 })

@@ -106,7 +106,8 @@ export class DuckDbTransaction implements EngineTransaction {
     } catch (error) {
       this.#isBroken ||= !isStaleMark(error)
       await statement.end()
-      throw error
+      // A rollback closes the statement's result, which can make the statement fail in any way.
+      throw this.#ending === null ? error : cancelledError()
     }
   }
 
