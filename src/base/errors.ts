@@ -55,7 +55,7 @@ const RAISE_FILE_LIMIT =
 
 /** Whether a call has failed because its process, or the whole system, may open no more files. */
 export function isOutOfDescriptors(error: unknown): boolean {
-  const { code } = (error ?? {}) as NodeJS.ErrnoException
+  const { code } = (error ?? {}) as { readonly code?: unknown }
   return code === 'EMFILE' || code === 'ENFILE'
 }
 

@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream'
 import { expect, it } from 'vitest'
 import { readAhead } from '../../../src/client/read-ahead.ts'
 import { respond } from '../../support/query-plane.ts'
@@ -7,7 +8,8 @@ it('fetches all of a small result, in order, although its reader has begun', asy
     for (const rows of [1, 2, 3]) yield await Promise.resolve({ bytes: new Uint8Array(8), rows })
   }
   const { batches, isWhole } = readAhead({ ...respond([]), batches: three() })
-  const reading = Array.fromAsync(batches, ({ rows }) => rows)
+  const first = batches[Symbol.asyncIterator]().next()
   expect(await isWhole).toBe(true)
-  expect(await reading).toEqual([1, 2, 3])
+  expect((await first).value).toMatchObject({ rows: 1 })
+  expect(await Readable.from(batches).toArray()).toMatchObject([{ rows: 2 }, { rows: 3 }])
 })

@@ -152,7 +152,6 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
       const sql = 'SELECT changing(n) FROM generate_series(1, 100000) n'
       await server.sql(`CREATE OR REPLACE FUNCTION changing(int) RETURNS int LANGUAGE sql
         AS 'SELECT $1'`)
-      await engine.mayVary(sql)
       await leave(await engine.execute(request(sql)))
       await server.sql(writer('changing'))
       const transaction = how === 'alone' ? null : await begin()
