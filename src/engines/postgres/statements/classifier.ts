@@ -195,8 +195,10 @@ export class StatementClassifier {
   async showsWrite({ access, facts }: Inspection): Promise<boolean> {
     if (facts.writes) return true
     const version = await this.codeVersion()
-    if (version !== null) await this.#code.catchUp(version)
-    if (this.#code.map === null) return access === 'write'
+    // The SELECT holds a connection, so it must not wait long for a second one.
+    const isCurrent = version !== null && (await this.#code.catchUp(version, false))
+    // Without the current code, any volatile function may write.
+    if (!isCurrent && access === 'write') return true
     return ((await this.#code.effectsOf(facts)) & Effect.changesRows) !== 0
   }
 

@@ -79,13 +79,16 @@ export class CodeCatalog {
     this.#hasGuessed = true
   }
 
-  /** Makes the map as new as a version that a server has just given. Returns false if it cannot. */
-  async catchUp(version: string): Promise<boolean> {
+  /**
+   * Makes the map as new as a version that a server has just given. Returns false if it cannot.
+   * @param isNeeded as in `CodeQuery`
+   */
+  async catchUp(version: string, isNeeded = true): Promise<boolean> {
     // The check under way may have begun before the change.
     if (!this.#code.hasVersion(version)) await this.#checking
     if (this.#code.hasVersion(version)) return true
     this.#failedMs = -Infinity
-    await this.#check([], true)
+    await this.#check([], isNeeded)
     return this.#failedMs === -Infinity
   }
 

@@ -161,6 +161,18 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     },
   )
 
+  it('commits all writes of a changed function although the SELECT holds the only connection', async () => {
+    const url = server.url('postgres', '?connections=1')
+    const narrow = await openPostgres({ database: 'items', url, log: silentLog })
+    onTestFinished(() => narrow.close())
+    const sql = 'SELECT lonely(n) FROM generate_series(1, 100000) n'
+    await server.sql("CREATE FUNCTION lonely(int) RETURNS int LANGUAGE sql AS 'SELECT $1'")
+    await leave(await narrow.execute(request(sql)))
+    await server.sql(writer('lonely'))
+    await leave(await narrow.execute({ ...request(sql), timeoutMs: 20_000 }))
+    expect(await count()).toBe('100000')
+  })
+
   it('undoes a SELECT that writes without room for its rows when its reader leaves', async () => {
     vi.stubEnv('TMPDIR', '/dev/null')
     onTestFinished(() => void vi.unstubAllEnvs())
