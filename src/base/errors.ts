@@ -45,7 +45,7 @@ export function errorMessage(error: unknown): string {
 
 export function toMeshError(error: unknown): MeshError {
   if (error instanceof MeshError) return error
-  // Any call that opens a file can fail in this way, even an import, and that is no bug to report.
+  // Even an import fails when no file descriptor is free, and that is no bug to report.
   const advice = isOutOfDescriptors(error) ? { nextStep: RAISE_FILE_LIMIT } : {}
   return new MeshError('ERR_INTERNAL', errorMessage(error), { cause: error, ...advice })
 }

@@ -83,7 +83,7 @@ class OpenTransaction implements Transaction {
   readonly #begin: AsyncIterator<EngineBatch>
   /** Why the transaction has ended; null while it is open. */
   #over: unknown = null
-  /** Databases in which a write was reported as stopped. The engine may have finished it. */
+  /** Databases where a statement timed out or was cancelled, but may have written all the same. */
   readonly #stoppedIn = new Set<string>()
   readonly #results = new StatementResults()
   /** The statements that the node has not yet answered. */

@@ -154,7 +154,7 @@ export class Transactions {
     }
     if (mayDefineCode(inspection.facts)) this.#withOwnCode.add(on)
     // The server computes a SELECT only as far as its rows are fetched, and other statements whole.
-    // A SELECT counts as a write until its code has been checked below.
+    // So a SELECT counts as a write until `showsWrite` has checked its functions and views.
     run.mustComplete = transactionAccess === 'write' && inspection.facts.kind === 'SelectStmt'
     const fail = async (error: unknown): Promise<MeshError> => {
       const isOverdue = performance.now() - startedMs >= timeoutMs

@@ -197,7 +197,7 @@ export class StatementClassifier {
     const version = await this.codeVersion()
     // The SELECT holds a connection, so it must not wait long for a second one.
     const isCurrent = version !== null && (await this.#code.catchUp(version, false))
-    // Without the current code, any volatile function may write.
+    // If the functions' current code cannot be read, assume that each volatile function writes.
     if (!isCurrent && access === 'write') return true
     return ((await this.#code.effectsOf(facts)) & Effect.changesRows) !== 0
   }

@@ -81,7 +81,7 @@ export class CodeCatalog {
 
   /**
    * Makes the map as new as a version that a server has just given. Returns false if it cannot.
-   * @param isNeeded as in `CodeQuery`
+   * @param isNeeded if false, the reload waits only briefly for a free connection
    */
   async catchUp(version: string, isNeeded = true): Promise<boolean> {
     // The check under way may have begun before the change.

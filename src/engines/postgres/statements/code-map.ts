@@ -65,7 +65,7 @@ export const Effect = {
   readsForeignTable: 1 << 19,
   /** A function that shows a write, or has no body to look at. It must not be declared STABLE. */
   writes: 1 << 20,
-  /** Shows a write or a row lock. Unlike `writes`, it leaves out the harmless functions in C. */
+  /** The code writes or locks rows. Harmless C functions, like `uuid_generate_v4`, do not count. */
   changesRows: 1 << 21,
 } as const
 
@@ -120,7 +120,7 @@ export type StoredObject = readonly [
 /** The code of an extra row for a function whose cursor, as after DECLARE, cannot move. */
 export const RETURNS_CURSOR = 'refcursor'
 
-/** The code of an extra row for a view that has a clause such as FOR UPDATE. */
+/** `CODE_QUERY` returns this word as the code of a view that locks rows, as with FOR UPDATE. */
 export const LOCKS_ROWS = 'row_lock'
 
 export const SETVAL = 'setval('
