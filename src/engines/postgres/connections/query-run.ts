@@ -11,6 +11,7 @@ import { background, guarded } from '../../../base/background.ts'
 import { buffersMade } from '../../../base/process/buffer-collection.ts'
 import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import { cancelledError } from '../../engine-errors.ts'
+import { codeOf } from '../error-fields.ts'
 import type { BoundStatement } from '../parameters.ts'
 import {
   NO_COLUMNS,
@@ -51,6 +52,7 @@ export interface RunOutcome {
 /** Time for the server to answer a cancellation, or to clear a connection for its next user. */
 export const GRACE_MS = 5_000
 const QUEUED_BYTES_MAX = 512 << 10
+const QUERY_CANCELED = '57014'
 
 export class QueryRun implements RowReceiver {
   /** The result's columns, once the server has responded. */
@@ -196,7 +198,9 @@ export class QueryRun implements RowReceiver {
   }
 
   handleEnd(error: Error | null): void {
-    this.#error ??= error
+    // The server's error does not say who has cancelled the statement.
+    const isOwnCancel = this.#wasCancelled && codeOf(error) === QUERY_CANCELED
+    this.#error ??= isOwnCancel ? cancelledError() : error
     this.#hasFailed ||= error !== null
     if (error !== null || this.tag !== null) this.#portal = null
     this.#settle()

@@ -110,6 +110,28 @@ describe.skipIf(postgresBin === null)('transactions of a PostgreSQL server', () 
     expect(await amounts()).toBe('100,100')
   })
 
+  it.each([
+    ['a rollback', 'ERR_QUERY_CANCELLED'],
+    ['their signal', 'ERR_QUERY_CANCELLED'],
+    ['somebody at the server', 'ERR_SQL'],
+  ])('fail a running statement that is stopped by %s with %s', async (stopper, code) => {
+    const controller = new AbortController()
+    const [holder, stopped] = [await begin(), await begin(controller.signal)]
+    await execute(holder, 'UPDATE accounts SET amount = 1')
+    const outcome = execute(stopped, 'DELETE FROM accounts').catch((error: unknown) => error)
+    await until('the statement to wait for the lock', async () => (await waiting()) === 1)
+    if (stopper === 'a rollback') await stopped.rollback()
+    else if (stopper === 'their signal') controller.abort()
+    else
+      await server.sql(
+        "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event_type = 'Lock'",
+      )
+    const error = await outcome
+    await Promise.all([holder.rollback(), stopped.rollback()])
+    expect(error).toMatchObject({ code })
+    expect(await amounts()).toBe('100,100')
+  })
+
   it('are lost when the server ends their connection, and ambiguous during a commit', async () => {
     const backend = async (transaction: EngineTransaction): Promise<unknown> =>
       (await execute(transaction, 'SELECT pg_backend_pid()'))[0]?.[0]
