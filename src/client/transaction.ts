@@ -88,6 +88,9 @@ class OpenTransaction implements Transaction {
   readonly #results = new StatementResults()
   /** The statements that the node has not yet answered. */
   readonly #unanswered = new Set<Promise<unknown>>()
+  #isCommitting = false
+  /** The first error of a statement that came too late for the program's function to handle it. */
+  #lateError: unknown = null
 
   private constructor(
     send: SendRequest,
@@ -156,6 +159,12 @@ class OpenTransaction implements Transaction {
   async query(sql: string, options: TransactionQueryOptions = {}): Promise<QueryResult> {
     if (this.#over !== null) throw this.#over
     const database = this.#databaseOf(options)
+    // A return to this savepoint would keep the stopped write.
+    if (this.#stoppedIn.has(database) && firstWord(sql, 'unknown') === 'SAVEPOINT')
+      throw notStarted(
+        'ERR_TRANSACTION_ABORTED',
+        'an earlier statement of the transaction timed out or was cancelled',
+      )
     const { timeoutMs = stepTimeoutMsDefault, signal, ...rest } = options
     const { parameters } = toRequest(sql, { ...rest, timeoutMs })
     const noteStop = (error: unknown, mayWrite: boolean): unknown => {
@@ -178,6 +187,7 @@ class OpenTransaction implements Transaction {
       },
       (error: unknown) => {
         this.#unanswered.delete(answer)
+        if (this.#isCommitting) this.#lateError ??= error
         // Even a SELECT may have written, through a function.
         throw noteStop(error, this.#request.access === 'write')
       },
@@ -204,6 +214,7 @@ class OpenTransaction implements Transaction {
 
   /** @throws MeshError */
   async commit(): Promise<void> {
+    this.#isCommitting = true
     await this.#results.close()
     // The commit must not overtake a statement that the program has not awaited.
     for (const answer of this.#unanswered) {
@@ -217,6 +228,10 @@ class OpenTransaction implements Transaction {
         'ERR_TRANSACTION_ABORTED',
         'a statement of the transaction timed out or was cancelled, so nothing was kept',
       )
+    }
+    if (this.#lateError !== null) {
+      await this.rollback()
+      throw this.#lateError
     }
     const committing = this.#step('commit', { sql: 'COMMIT' })
     // Whatever the outcome, the program can't use the transaction any more.

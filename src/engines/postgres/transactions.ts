@@ -181,10 +181,13 @@ export class Transactions {
       })
       run.mustComplete &&=
         !run.isComplete &&
-        (this.#withOwnCode.has(on) || (await this.#deps.classifier.showsWrite(inspection)))
+        (this.#withOwnCode.has(on) ||
+          (await this.#deps.classifier.showsWrite(request.sql, inspection)))
       // Fetch all rows now, because a reader who leaves early would stop the write halfway.
-      if (run.mustComplete)
+      if (run.mustComplete) {
+        run.isAheadOfReader = true
         result = { ...result, batches: await readAhead(result.batches, request.signal) }
+      }
       if (inspection.unreplicated === undefined || this.#deps.isPrimary()) return result
       return { ...result, warnings: [NOT_REPLICATED, ...(result.warnings ?? [])] }
     } catch (error) {

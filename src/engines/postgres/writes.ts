@@ -93,7 +93,9 @@ class Write {
       position = (await replicated(client, () => commitOn(client, positionIn))).position
       this.#isInBlock = false
     }
+    let isFinished = false
     const finish = async (): Promise<void> => {
+      isFinished = true
       if (this.#isInBlock) await run.command(commit)
       // The write has taken effect, even if this query fails.
       else position = await run.command(() => positionOn(client, positionIn)).catch(() => null)
@@ -111,7 +113,7 @@ class Write {
     })
     const isDone = isDoneByFirstRow(inspection.facts)
     // Programs rarely read the result of a write, so the commit must not wait for the reader.
-    const runsAhead = isDone || (!run.isEnding && (await classifier.showsWrite(inspection)))
+    const runsAhead = isDone || (!isFinished && (await classifier.showsWrite(sql, inspection)))
     const batches = runsAhead ? await readAhead(result.batches, request.signal) : result.batches
     isDelivered = true
     this.#isDone = isDone

@@ -82,3 +82,39 @@ it('a commit waits for the statements that the program has not awaited', async (
   })
   expect(answered).toEqual(['BEGIN', 'DELETE FROM a', 'DELETE FROM b', 'COMMIT'])
 })
+
+it('a transaction is not committed if a statement fails after its function has returned', async () => {
+  const steps: unknown[] = []
+  const busy = new MeshError('ERR_TRANSACTION_BUSY', 'another statement is running')
+  const send = async ({ sql, transaction }: QueryRequest): ReturnType<typeof answer> => {
+    steps.push(transaction?.step)
+    if (sql === 'DELETE FROM b') throw busy
+    return await answer(transaction?.step === 'begin')
+  }
+  const outcome = runTransaction(send, 'bank', (tx) => {
+    for (const table of ['a', 'b']) tx.query(`DELETE FROM ${table}`).catch(() => null)
+    return Promise.resolve()
+  })
+  await expect(outcome).rejects.toMatchObject({ code: 'ERR_TRANSACTION_BUSY' })
+  expect(steps).toEqual(['begin', 'statement', 'statement', 'rollback'])
+})
+
+it.each([
+  [['SAVEPOINT a', 'DELETE FROM t', 'ROLLBACK TO a', 'SAVEPOINT b'], 'COMMIT'],
+  [['DELETE FROM t', 'SAVEPOINT a', 'ROLLBACK TO a'], 'ROLLBACK'],
+])('only an earlier savepoint undoes a stopped write: %j ends with %s', async (statements, end) => {
+  const sent: string[] = []
+  const send = async ({ sql, transaction }: QueryRequest): ReturnType<typeof answer> => {
+    sent.push(sql)
+    if (sql === 'DELETE FROM t') throw new MeshError('ERR_QUERY_TIMEOUT', 'too late')
+    if (sql === 'ROLLBACK TO a' && !sent.includes('SAVEPOINT a'))
+      throw new MeshError('ERR_SQL', 'no such savepoint')
+    return await answer(transaction?.step === 'begin')
+  }
+  await Promise.allSettled([
+    runTransaction(send, 'bank', async (tx) => {
+      for (const sql of statements) await tx.query(sql).catch(() => null)
+    }),
+  ])
+  expect(sent.at(-1)).toBe(end)
+})

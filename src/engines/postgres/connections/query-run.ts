@@ -62,6 +62,7 @@ export class QueryRun implements RowReceiver {
   graceMs = 0
   /** If true, the run counts as failed when it ends before the server has computed all rows. */
   mustComplete = false
+  isAheadOfReader = false
   readonly #deps: QueryRunDeps
   readonly #ended = Promise.withResolvers<void>()
   readonly #onAbort = guarded((): void => background(this.end()))

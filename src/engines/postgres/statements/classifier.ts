@@ -192,8 +192,8 @@ export class StatementClassifier {
    * Whether a SELECT writes or locks rows, itself or in its functions and views. This asks the
    * server whether its code has changed, so call it only for a large result.
    */
-  async showsWrite({ access, facts }: Inspection): Promise<boolean> {
-    if (facts.writes) return true
+  async showsWrite(sql: string, { access, facts }: Inspection): Promise<boolean> {
+    if (facts.writes || this.#misjudged.get(sql) === true) return true
     const version = await this.codeVersion()
     // The SELECT holds a connection, so it must not wait long for a second one.
     const isCurrent = version !== null && (await this.#code.catchUp(version, false))

@@ -7,6 +7,7 @@ import { mayBeVolatile } from '../../../sql/volatile-sql.ts'
 import { type Definition, varyingTest } from '../../varying-names.ts'
 import { isHarmlessFunction, showsEscape } from '../read-only/harmless-code.ts'
 import {
+  commandsIn,
   LASTING_FUNCTIONS,
   namesIn,
   onlyHandlesRows,
@@ -194,7 +195,10 @@ export class CodeMap {
     }
     const settingNames = new Set<string>()
     const localNames = new Set<string>()
-    const withBody = new Set(objects.flatMap(([kind, name]) => (kind === 'function' ? name : [])))
+    const namesOf = (wanted: StoredObject[0]): Set<string> =>
+      new Set(objects.flatMap(([kind, name]) => (kind === wanted ? name : [])))
+    const withBody = namesOf('function')
+    const volatile = namesOf('volatile')
     const ofComputedSql = objects.some(([kind]) => kind === 'foreign')
       ? Effect.readsForeignTable
       : 0
@@ -227,10 +231,9 @@ export class CodeMap {
       }
       const isOpaque = kind === 'volatile' && !withBody.has(written)
       const body = kind === 'function' ? (code ?? '') : ''
-      const showsWrite = WRITES.test(body) || OTHER_WRITES.test(body)
-      if (isOpaque ? !HARMLESS_VOLATILE.has(name) : showsWrite) this.#add(key, Effect.writes)
-      if (isOpaque ? !isHarmlessFunction(name) : showsWrite || code === LOCKS_ROWS)
-        this.#add(key, Effect.changesRows)
+      if (isOpaque ? !HARMLESS_VOLATILE.has(name) : showsWrite(body)) this.#add(key, Effect.writes)
+      const changesRows = code === LOCKS_ROWS || runsWrite(body, volatile.has(written))
+      if (isOpaque ? !isHarmlessFunction(name) : changesRows) this.#add(key, Effect.changesRows)
       if (isOpaque ? !isHarmlessFunction(name) : showsEscape(code ?? ''))
         this.#add(key, Effect.escapes)
       if (
@@ -393,6 +396,18 @@ function definitionOf([kind, written, code]: StoredObject): Definition[] {
       ? kind !== 'read' && kind !== 'cascade'
       : kind !== 'cascade' && (mayBeVolatile(code) || COMPUTED_SQL.test(code))
   return [{ name, code: code ?? '', varies }]
+}
+
+function showsWrite(code: string): boolean {
+  return WRITES.test(code) || OTHER_WRITES.test(code)
+}
+
+/**
+ * Whether a function's own commands may write. The server refuses such commands unless the function
+ * is volatile, but computed SQL may still call another function that writes.
+ */
+function runsWrite(body: string, isVolatile: boolean): boolean {
+  return (isVolatile || COMPUTED_SQL.test(body)) && showsWrite(body) && showsWrite(commandsIn(body))
 }
 
 function mayDoAnything(kind: StoredObject[0], name: string, code: string | null): boolean {

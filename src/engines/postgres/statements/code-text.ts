@@ -41,6 +41,8 @@ const OTHER_COMMAND =
   /^(?:ALTER|ANALY[SZ]E|CALL|CLOSE|CLUSTER|COPY|CREATE|DEALLOCATE|DISCARD|DO|DROP|EXPLAIN|FETCH|GRANT|IMPORT|(?:UN)?LISTEN|LOAD|MOVE|OPEN|PREPARE|REASSIGN|REFRESH|REINDEX|(?:RE)?SET|REVOKE|SECURITY|COMMENT|TRUNCATE)$/
 /** Computed SQL, objects of the session, and names that the server may read otherwise. */
 const UNCERTAIN = /\b(?:execute|cursor|pg_settings|pg_temp\w*|temp|temporary)\b|u&|\w{64}/i
+/** The ways in which PL/pgSQL and the other procedural languages run a string. */
+const RUNS_STRING = /\b(?:execute\b|spi[_.]|do\s*(?:[$']|language\b))/i
 
 /** Whether a body in PL/pgSQL can change its session only through the code that it names. */
 export function onlyHandlesRows(body: string): boolean {
@@ -51,6 +53,15 @@ export function onlyHandlesRows(body: string): boolean {
     if (lexer.kind !== 'string' && /[^\0-\x7f]/.test(lexer.text)) return false
   }
   return true
+}
+
+/** Returns a function's body without comments and strings, unless it may run a string as SQL. */
+export function commandsIn(body: string): string {
+  if (RUNS_STRING.test(body) || dependsOnStringSetting(body)) return body
+  const lexer = new SqlLexer(body, 'postgres')
+  let commands = ''
+  while (lexer.next() !== null) if (lexer.kind !== 'string') commands += `${lexer.text} `
+  return commands
 }
 
 /** Returns the names in lower case. A name that is called is also there as `name(`. */

@@ -148,11 +148,15 @@ const DEFINITIONS: ReadonlySet<string> = new Set([
   'ViewStmt',
   'DefineStmt',
   'CreateExtensionStmt',
+  'AlterExtensionStmt',
+  'CreateSchemaStmt',
+  'CreatePolicyStmt',
+  'AlterPolicyStmt',
   'RenameStmt',
   'DoStmt',
 ])
 
-/** Whether a statement may define a function or a view, or give one a new name. */
+/** Whether a statement may define a function, a view or a policy, or give one a new name. */
 export function mayDefineCode({ kind }: StatementFacts): boolean {
   return DEFINITIONS.has(kind)
 }

@@ -137,6 +137,7 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     [writer('own_add'), 'SELECT own_add(n) FROM generate_series(1, 100000) n'],
     [writer('pg_temp.own_add'), 'SELECT pg_temp.own_add(n) FROM generate_series(1, 100000) n'],
     [`CREATE VIEW own_adding AS ${ADD_MANY}`, 'TABLE own_adding'],
+    [`CREATE SCHEMA own CREATE VIEW inside AS ${ADD_MANY}`, 'TABLE own.inside'],
     [`DO $$BEGIN CREATE VIEW hidden AS ${ADD_MANY}; END$$`, 'TABLE hidden'],
   ])('commits all writes of code that the transaction has made by %s', async (definition, sql) => {
     const transaction = await begin()
@@ -171,6 +172,28 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     await server.sql(writer('lonely'))
     await leave(await narrow.execute({ ...request(sql), timeoutMs: 20_000 }))
     expect(await count()).toBe('100000')
+  })
+
+  it('commits all writes behind an operator, once the server has refused them as a read', async () => {
+    await server.sql('CREATE OPERATOR !+ (RIGHTARG = int, FUNCTION = add)')
+    const sql = 'SELECT !+ n FROM generate_series(1, 100000) n'
+    await expect(engine.execute(request(sql))).rejects.toMatchObject({ details: { writes: true } })
+    await leave(await engine.execute(request(sql)))
+    await server.sql('DROP OPERATOR !+ (NONE, int)')
+    expect(await count()).toBe('100000')
+  })
+
+  it('fails a SELECT that writes if it is aborted while its first rows still arrive', async () => {
+    await server.sql(`CREATE FUNCTION outlast() RETURNS int LANGUAGE plpgsql AS 'BEGIN
+      PERFORM pg_sleep(100); EXCEPTION WHEN query_canceled THEN RETURN 0; END'`)
+    const sql = `SELECT add(n), repeat('x', 20000), CASE n WHEN 1 THEN outlast() END
+      FROM generate_series(1, 100) n`
+    const caller = new AbortController()
+    const writing = engine.execute(request(sql, caller.signal))
+    await waitsFor('PgSleep')
+    caller.abort()
+    await expect(writing.then(leave)).rejects.toMatchObject({ code: 'ERR_QUERY_CANCELLED' })
+    expect(await count()).toBe('0')
   })
 
   it('undoes a SELECT that writes without room for its rows when its reader leaves', async () => {

@@ -200,13 +200,15 @@ describe.skipIf(postgresBin === null)('transactions of a PostgreSQL server', () 
     await until('the connection to be closed', () => engine.counts().running === 0)
   })
 
-  it('are not idle while their reader pauses within a result', async () => {
+  it.each([
+    'SELECT generate_series(1, 100000)',
+    'SELECT n FROM accounts, generate_series(1, 50000) n FOR UPDATE OF accounts',
+  ])('are not idle while their reader pauses within the result of %s', async (sql) => {
     const transaction = await (engine.begin as NonNullable<PostgresEngine['begin']>)({
       access: 'write',
       signal: never,
       idleTimeoutMs: 1_500,
     })
-    const sql = 'SELECT generate_series(1, 100000)'
     const result = await transaction.execute({ sql, parameters: [], signal: never })
     await server.sql('SELECT pg_sleep(3.5)')
     expect((await collect(result)).rows).toHaveLength(100_000)

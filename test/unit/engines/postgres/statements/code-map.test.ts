@@ -1,5 +1,9 @@
 import { expect, it } from 'vitest'
-import { CodeMap, Effect } from '../../../../../src/engines/postgres/statements/code-map.ts'
+import {
+  CodeMap,
+  Effect,
+  type StoredObject,
+} from '../../../../../src/engines/postgres/statements/code-map.ts'
 import { namesIn } from '../../../../../src/engines/postgres/statements/code-text.ts'
 
 const map = new CodeMap([
@@ -13,6 +17,7 @@ const map = new CodeMap([
   ['function', 'rename', "BEGIN EXECUTE 'UPDATE t SET ' || $1; END"],
   ['function', 'basket', 'BEGIN CREATE TABLE pg_temp.b (); END'],
   ['function', 'order', 'INSERT INTO orders VALUES (1)'],
+  ['volatile', 'basket', null],
   ['write', 'orders', 'basket('],
   ['read', 'order_view', 'orders random('],
   ['read', 'locker', 'pg_try_advisory_xact_lock('],
@@ -37,8 +42,8 @@ it.each([
     'SELECT enter (1)',
     'runs leavesState pins hidesSetting tiesTransaction readsForeignTable writes changesRows',
   ],
-  ['INSERT INTO orders', 'runs leavesState pins usesSequence writes changesRows'],
-  ['SELECT "order"()', 'runs leavesState pins usesSequence writes changesRows'],
+  ['INSERT INTO orders', 'runs leavesState pins tiesTransaction usesSequence writes changesRows'],
+  ['SELECT "order"()', 'runs leavesState pins tiesTransaction usesSequence writes changesRows'],
   ['TABLE locker', 'locks'],
   ['TABLE standbys', 'asksOwnServer'],
   ['TABLE cached_again', 'needsPrimary'],
@@ -47,6 +52,23 @@ it.each([
   const effects = map.effectsOf(namesIn(sql), sql.startsWith('INSERT'))
   const names = Object.entries(Effect).flatMap(([name, bit]) => (effects & bit ? name : []))
   expect(names.join(' ')).toBe(expected)
+})
+
+it.each([
+  ['volatile', 'BEGIN INSERT INTO log VALUES (1); END', true],
+  ['volatile', 'SELECT n FROM jobs FOR /* readers */ SHARE LIMIT 1', true],
+  ['volatile', "BEGIN DO 'BEGIN DELETE FROM log; END'; END", true],
+  ['volatile', "# Don't fail.\nplpy.execute('DELETE FROM log')", true],
+  ['volatile', "spi_exec_query('DELETE FROM log')", true],
+  ['volatile', String.raw`SELECT 'a\''; DELETE FROM log; SELECT '1'`, true],
+  ['volatile', 'BEGIN -- We update this each year.\nRETURN 1; END', false],
+  ['volatile', "BEGIN RAISE 'call it with a number'; END", false],
+  ['stable', 'DECLARE share int; BEGIN RETURN share / 2; END', false],
+  ['stable', "BEGIN EXECUTE 'SELECT ' || name || '()'; END", true],
+])('knows whether the %s function %j may change rows', (volatility, body, expected) => {
+  const objects: StoredObject[] = [['function', 'f', body]]
+  if (volatility === 'volatile') objects.push(['volatile', 'f', null])
+  expect((new CodeMap(objects).effectsOf(['f(']) & Effect.changesRows) !== 0).toBe(expected)
 })
 
 it('lists the settings that the code names', () => {
