@@ -4,6 +4,7 @@
  * dies, the node rolls back; if the node dies, the program gets an error.
  */
 import { randomBytes } from 'node:crypto'
+import { setImmediate } from 'node:timers/promises'
 import { MeshError, notStarted } from '../base/errors.ts'
 import { isDatabaseName } from '../base/name-forms.ts'
 import { type EngineBatch, readToEnd } from '../query-protocol/results/encoded-result.ts'
@@ -86,11 +87,9 @@ class OpenTransaction implements Transaction {
   /** Databases where a statement timed out or was cancelled, but may have written all the same. */
   readonly #stoppedIn = new Set<string>()
   readonly #results = new StatementResults()
-  /** The statements that the node has not yet answered. */
+  /** The statements that the node has not answered before the commit began. */
   readonly #unanswered = new Set<Promise<unknown>>()
   #isCommitting = false
-  /** The first error of a statement that came too late for the program's function to handle it. */
-  #lateError: unknown = null
 
   private constructor(
     send: SendRequest,
@@ -177,7 +176,7 @@ class OpenTransaction implements Transaction {
       signal,
     ).then(
       (response) => {
-        this.#unanswered.delete(answer)
+        if (!this.#isCommitting) this.#unanswered.delete(answer)
         // ROLLBACK TO a savepoint has undone the stopped write.
         if (this.#stoppedIn.has(database) && firstWord(sql, 'unknown') === 'ROLLBACK')
           this.#stoppedIn.delete(database)
@@ -186,8 +185,7 @@ class OpenTransaction implements Transaction {
         return this.#results.add(response, explain)
       },
       (error: unknown) => {
-        this.#unanswered.delete(answer)
-        if (this.#isCommitting) this.#lateError ??= error
+        if (!this.#isCommitting) this.#unanswered.delete(answer)
         // Even a SELECT may have written, through a function.
         throw noteStop(error, this.#request.access === 'write')
       },
@@ -215,23 +213,11 @@ class OpenTransaction implements Transaction {
   /** @throws MeshError */
   async commit(): Promise<void> {
     this.#isCommitting = true
-    await this.#results.close()
-    // The commit must not overtake a statement that the program has not awaited.
-    for (const answer of this.#unanswered) {
-      await Promise.allSettled([answer])
-      await this.#results.close()
-    }
-    if (this.#over !== null) throw this.#over
-    if (this.#stoppedIn.size > 0) {
+    try {
+      await this.#finishStatements()
+    } catch (error) {
       await this.rollback()
-      throw notStarted(
-        'ERR_TRANSACTION_ABORTED',
-        'a statement of the transaction timed out or was cancelled, so nothing was kept',
-      )
-    }
-    if (this.#lateError !== null) {
-      await this.rollback()
-      throw this.#lateError
+      throw error
     }
     const committing = this.#step('commit', { sql: 'COMMIT' })
     // Whatever the outcome, the program can't use the transaction any more.
@@ -243,6 +229,26 @@ class OpenTransaction implements Transaction {
     } finally {
       await this.#begin.return?.()
     }
+  }
+
+  /**
+   * Waits for the statements that the program has not awaited, so that the commit overtakes none.
+   * @throws the reason why the transaction must not commit
+   */
+  async #finishStatements(): Promise<void> {
+    await this.#results.close()
+    for (const answer of this.#unanswered) {
+      await answer
+      await this.#results.close()
+      // The code that has waited for this answer may send another statement.
+      await setImmediate()
+    }
+    if (this.#over !== null) throw this.#over
+    if (this.#stoppedIn.size > 0)
+      throw notStarted(
+        'ERR_TRANSACTION_ABORTED',
+        'a statement of the transaction timed out or was cancelled, so nothing was kept',
+      )
   }
 
   /** Never rejects: if the node does not get the rollback, it rolls back when the begin closes. */

@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest'
 import { MeshError } from '../../../src/base/errors.ts'
 import { runTransaction } from '../../../src/client/transaction.ts'
-import type { TransactionOptions } from '../../../src/client/types.ts'
+import type { Transaction, TransactionOptions } from '../../../src/client/types.ts'
 import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 import { encodeColumnsHeader } from '../../../src/query-protocol/results/columns-format.ts'
+import { collect } from '../../support/collect.ts'
 import { respond } from '../../support/query-plane.ts'
 
 async function sentBy(options: TransactionOptions): Promise<string[]> {
@@ -117,4 +118,17 @@ it.each([
     }),
   ])
   expect(sent.at(-1)).toBe(end)
+})
+
+it('a commit waits for all statements of a helper that the program has not awaited', async () => {
+  const sent: string[] = []
+  const send = ({ sql, transaction }: QueryRequest): ReturnType<typeof answer> => {
+    sent.push(sql)
+    return answer(transaction?.step === 'begin')
+  }
+  const empty = async (tx: Transaction): Promise<void> => {
+    for (const table of ['a', 'b']) await collect((await tx.query(`DELETE FROM ${table}`)).rows())
+  }
+  await runTransaction(send, 'bank', (tx) => Promise.resolve(void empty(tx)))
+  expect(sent).toEqual(['BEGIN', 'DELETE FROM a', 'DELETE FROM b', 'COMMIT'])
 })
