@@ -216,8 +216,10 @@ class OpenTransaction implements Transaction {
     try {
       await this.#finishStatements()
     } catch (error) {
+      // The end of the transaction, as by its timeout, also cancels its statement.
+      const cause = this.#over ?? error
       await this.rollback()
-      throw error
+      throw cause
     }
     const committing = this.#step('commit', { sql: 'COMMIT' })
     // Whatever the outcome, the program can't use the transaction any more.
