@@ -18,7 +18,7 @@ import { isConnectionLost, meshErrorOf, transactionErrorOf } from './server-erro
 import { primaryReadError, readOnlyTransactionError } from '../engine-errors.ts'
 import type { ServerPositions } from './server-positions.ts'
 import { changesData, checkStrings, type StatementClassifier } from './statements/classifier.ts'
-import { checkBehindPooler, mayDefineCode } from './statements/statement-policy.ts'
+import { checkBehindPooler } from './statements/statement-policy.ts'
 import { connectionSlots } from './connections/connection-slots.ts'
 import type { Semaphore } from '../../base/semaphore.ts'
 
@@ -60,8 +60,6 @@ export class Transactions {
   readonly #deps: TransactionsDeps
   /** A BEGIN waits here until the previous transaction has returned its connection. */
   readonly #slots: Semaphore
-  /** The connections whose open transaction may have defined code, which no other session sees. */
-  readonly #withOwnCode = new WeakSet<PooledConnection>()
 
   constructor(deps: TransactionsDeps) {
     this.#deps = deps
@@ -105,7 +103,6 @@ export class Transactions {
           // Clear the catalog caches after a rollback, too: they may hold changes that are undone.
           if (access === 'write') forget()
           this.#deps.atReplica.delete(on)
-          this.#withOwnCode.delete(on)
           pool.release(on, state, true)
           releaseSlot()
         },
@@ -152,7 +149,6 @@ export class Transactions {
       checkStrings(request.sql, on.reported)
       await this.#deps.classifier.checkHarmless(request.sql)
     }
-    if (mayDefineCode(inspection.facts)) this.#withOwnCode.add(on)
     // The server computes a SELECT only as far as its rows are fetched, and other statements whole.
     // So a SELECT counts as a write until `showsWrite` has checked its functions and views.
     run.mustComplete = transactionAccess === 'write' && inspection.facts.kind === 'SelectStmt'
@@ -180,12 +176,10 @@ export class Transactions {
         fail,
       })
       run.mustComplete &&=
-        !run.isComplete &&
-        (this.#withOwnCode.has(on) ||
-          (await this.#deps.classifier.showsWrite(request.sql, inspection)))
+        !run.isComplete && (await this.#deps.classifier.showsWrite(request.sql, inspection, run))
       // Fetch all rows now, because a reader who leaves early would stop the write halfway.
       if (run.mustComplete) {
-        run.isAheadOfReader = true
+        run.hasReader = true
         result = { ...result, batches: await readAhead(result.batches, request.signal) }
       }
       if (inspection.unreplicated === undefined || this.#deps.isPrimary()) return result

@@ -93,9 +93,7 @@ class Write {
       position = (await replicated(client, () => commitOn(client, positionIn))).position
       this.#isInBlock = false
     }
-    let isFinished = false
     const finish = async (): Promise<void> => {
-      isFinished = true
       if (this.#isInBlock) await run.command(commit)
       // The write has taken effect, even if this query fails.
       else position = await run.command(() => positionOn(client, positionIn)).catch(() => null)
@@ -113,7 +111,8 @@ class Write {
     })
     const isDone = isDoneByFirstRow(inspection.facts)
     // Programs rarely read the result of a write, so the commit must not wait for the reader.
-    const runsAhead = isDone || (!isFinished && (await classifier.showsWrite(sql, inspection)))
+    const runsAhead =
+      isDone || run.isComplete || (await classifier.showsWrite(sql, inspection, run))
     const batches = runsAhead ? await readAhead(result.batches, request.signal) : result.batches
     isDelivered = true
     this.#isDone = isDone

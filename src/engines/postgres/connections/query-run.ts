@@ -20,6 +20,7 @@ import {
 import { MessageWriter } from '../../../postgres-protocol/wire/message-writer.ts'
 import type { RowReceiver, ServerRead, ServerSession } from './server-session.ts'
 import { replicated } from './replicated.ts'
+import { askBeside } from './side-question.ts'
 
 export interface RunClient {
   /** False behind a pooler, where the session may be another one for each transaction. */
@@ -62,7 +63,7 @@ export class QueryRun implements RowReceiver {
   graceMs = 0
   /** If true, the run counts as failed when it ends before the server has computed all rows. */
   mustComplete = false
-  isAheadOfReader = false
+  hasReader = false
   readonly #deps: QueryRunDeps
   readonly #ended = Promise.withResolvers<void>()
   readonly #onAbort = guarded((): void => background(this.end()))
@@ -122,6 +123,11 @@ export class QueryRun implements RowReceiver {
   async command<T>(send: () => Promise<T>): Promise<T> {
     this.#beginRequest()
     return await send().finally(() => this.#settle())
+  }
+
+  /** Asks for a value between two portions; null if the server refuses the query. */
+  ask(sql: string): Promise<string | null> {
+    return this.command(() => askBeside(this.#deps.on.session, sql))
   }
 
   /**

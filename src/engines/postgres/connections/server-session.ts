@@ -36,8 +36,8 @@ export interface RowReceiver {
   description?: ResultDescription
   /** The session sets it during `send`: the latest command tag, or null if more rows follow. */
   tag?: string | null
-  /** If true, the result's reader is still at work when the server has sent the last row. */
-  readonly isAheadOfReader?: boolean
+  /** If true, somebody still reads a result after this response, so the session is not idle. */
+  readonly hasReader?: boolean
   /** Whole DataRow messages, as the server sent them. */
   handleRows?(messages: Buffer, rows: number): void
   /** Called once, at the end. The session is free again unless its connection is lost. */
@@ -255,7 +255,7 @@ export class ServerSession implements MessageHandler {
       const [parameterName, parameterValue] = body.toString().split('\0')
       this.#client.connection.emit('parameterStatus', { parameterName, parameterValue })
     } else if (type === 'Z') {
-      const hasReader = run.receiver.tag === null || run.receiver.isAheadOfReader === true
+      const hasReader = run.receiver.tag === null || run.receiver.hasReader === true
       // Any message stops the server's timer for idle transactions. A slow reader is not idle.
       if (hasReader && run.error === null) writeTo(this.#socket, FLUSH)
       this.#end(run.error)

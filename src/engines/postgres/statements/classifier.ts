@@ -190,16 +190,19 @@ export class StatementClassifier {
 
   /**
    * Whether a SELECT writes or locks rows, itself or in its functions and views. This asks the
-   * server whether its code has changed, so call it only for a large result.
+   * SELECT's own session whether the code has changed, so call it only for a large result.
    */
-  async showsWrite(sql: string, { access, facts }: Inspection): Promise<boolean> {
+  async showsWrite(
+    sql: string,
+    { access, facts }: Inspection,
+    session: { ask(sql: string): Promise<string | null> },
+  ): Promise<boolean> {
     if (facts.writes || this.#misjudged.get(sql) === true) return true
-    const version = await this.codeVersion()
-    // The SELECT holds a connection, so it must not wait long for a second one.
-    const isCurrent = version !== null && (await this.#code.catchUp(version, false))
-    // If the functions' current code cannot be read, assume that each volatile function writes.
-    if (!isCurrent && access === 'write') return true
-    return ((await this.#code.effectsOf(facts)) & Effect.changesRows) !== 0
+    const version = await session.ask(VERSION_QUERY)
+    // If the session may not read the code, assume that each volatile function writes.
+    if (version === null && access === 'write') return true
+    const effects = await this.#code.effectsAt(version, facts)
+    return effects === null || (effects & Effect.changesRows) !== 0
   }
 
   /** Checks a statement of a read-only client. @throws MeshError ERR_FORBIDDEN */

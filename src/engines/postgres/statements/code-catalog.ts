@@ -1,4 +1,5 @@
 /** Finds the statements that look like plain reads, but must not run on just any server. */
+import { setTimeout } from 'node:timers/promises'
 import { background } from '../../../base/background.ts'
 import { mayAct } from '../read-only/harmless-code.ts'
 import { CodeMap, Effect } from './code-map.ts'
@@ -17,6 +18,8 @@ const RECHECK_MS = 2_000
 const VALID_MS = 5_000
 /** Pause after a server has not answered, so that not every statement waits for it. */
 const RETRY_MS = 2_000
+/** A running statement holds a connection, so it must not wait long for a second one. */
+const RELOAD_WAIT_MS = 1_000
 const AFTER_DOT = /\.\s*"?([\p{L}_][\p{L}\p{N}_$]*)/gu
 const ONLY_BUILT_IN = new CodeMap([])
 /** The effects of code that does more than look at its server. */
@@ -90,6 +93,20 @@ export class CodeCatalog {
     this.#failedMs = -Infinity
     await this.#check([], isNeeded)
     return this.#failedMs === -Infinity
+  }
+
+  /**
+   * Returns the effects of a running statement by the version of the code that its session sees.
+   * Returns null if that version cannot be loaded soon, for example because it is not committed.
+   * @param version null if it is unknown; then the map counts as it is
+   */
+  async effectsAt(version: string | null, used: Used): Promise<number | null> {
+    if (version !== null && !this.#code.hasVersion(version)) {
+      const late = setTimeout(RELOAD_WAIT_MS, undefined, { ref: false })
+      await Promise.race([this.catchUp(version, false), late])
+      if (!this.#code.hasVersion(version)) return null
+    }
+    return (this.map ?? ONLY_BUILT_IN).effectsOf(allNamesOf(used))
   }
 
   /** Returns the statement's effects, as a sum of `Effect`. */

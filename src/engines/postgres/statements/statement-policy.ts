@@ -143,24 +143,6 @@ export function isDoneByFirstRow({ kind, writes }: StatementFacts): boolean {
   return kind !== 'SelectStmt' || writes
 }
 
-const DEFINITIONS: ReadonlySet<string> = new Set([
-  'CreateFunctionStmt',
-  'ViewStmt',
-  'DefineStmt',
-  'CreateExtensionStmt',
-  'AlterExtensionStmt',
-  'CreateSchemaStmt',
-  'CreatePolicyStmt',
-  'AlterPolicyStmt',
-  'RenameStmt',
-  'DoStmt',
-])
-
-/** Whether a statement may define a function, a view or a policy, or give one a new name. */
-export function mayDefineCode({ kind }: StatementFacts): boolean {
-  return DEFINITIONS.has(kind)
-}
-
 /** Functions that the catalog marks as volatile, but that change nothing that other queries see. */
 export const HARMLESS_VOLATILE: ReadonlySet<string> = new Set([
   'random',

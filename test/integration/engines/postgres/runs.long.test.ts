@@ -7,6 +7,7 @@ import type { EngineResult } from '../../../../src/query-protocol/results/encode
 import { collect } from '../../../support/contracts/query-engine.ts'
 import { silentLog } from '../../../support/log.ts'
 import { until } from '../../../support/processes/nodes.ts'
+import { pgbouncerBin, TestBouncer } from '../../../support/processes/pgbouncer.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 
 const never = new AbortController().signal
@@ -36,6 +37,7 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
       CREATE FUNCTION add(int) RETURNS int LANGUAGE sql
         AS 'INSERT INTO items VALUES ($1) RETURNING n';
       CREATE VIEW adding AS ${ADD_MANY};
+      CREATE PROCEDURE define() LANGUAGE sql AS 'CREATE VIEW defined AS ${ADD_MANY}';
       CREATE VIEW locking AS SELECT n FROM items FOR UPDATE;
       CREATE EXTENSION "uuid-ossp"; CREATE EXTENSION pgcrypto;
       CREATE FUNCTION unmarked(int) RETURNS int LANGUAGE sql AS 'SELECT $1';
@@ -53,8 +55,8 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     await server.remove()
   })
 
-  const begin = (): Promise<EngineTransaction> =>
-    (engine.begin as NonNullable<PostgresEngine['begin']>)({ access: 'write', signal: never })
+  const begin = (at = engine): Promise<EngineTransaction> =>
+    (at.begin as NonNullable<PostgresEngine['begin']>)({ access: 'write', signal: never })
   const released = (): Promise<unknown> => until('the release', () => engine.counts().running === 0)
   const count = (table = 'items'): Promise<string> => server.sql(`SELECT count(*) FROM ${table}`)
   const waitsFor = (event: string): Promise<unknown> =>
@@ -122,7 +124,7 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
       const sql = `SELECT ${call}, 1 / (100000 - n) FROM generate_series(1, 100000) n`
       await leave(await engine.execute(request(sql)))
       const transaction = await begin()
-      await transaction.execute(request('CREATE TEMP TABLE scratch ()'))
+      await transaction.execute(request('DO $$BEGIN CREATE TEMP TABLE scratch (); END$$'))
       await transaction.execute(request('INSERT INTO items VALUES (1)'))
       await leave(await transaction.execute(request(sql)))
       await transaction.commit()
@@ -138,6 +140,7 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     [writer('pg_temp.own_add'), 'SELECT pg_temp.own_add(n) FROM generate_series(1, 100000) n'],
     [`CREATE VIEW own_adding AS ${ADD_MANY}`, 'TABLE own_adding'],
     [`CREATE SCHEMA own CREATE VIEW inside AS ${ADD_MANY}`, 'TABLE own.inside'],
+    ['CALL define()', 'TABLE defined'],
     [`DO $$BEGIN CREATE VIEW hidden AS ${ADD_MANY}; END$$`, 'TABLE hidden'],
   ])('commits all writes of code that the transaction has made by %s', async (definition, sql) => {
     const transaction = await begin()
@@ -172,6 +175,20 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
     await server.sql(writer('lonely'))
     await leave(await narrow.execute({ ...request(sql), timeoutMs: 20_000 }))
     expect(await count()).toBe('100000')
+  })
+
+  it('reads a large result whole in a transaction whose role may not read the catalog', async () => {
+    await server.sql('CREATE ROLE blind; REVOKE SELECT ON pg_rewrite FROM PUBLIC')
+    onTestFinished(async () => void (await server.sql('GRANT SELECT ON pg_rewrite TO PUBLIC')))
+    const transaction = await begin()
+    await transaction.execute(request('INSERT INTO items VALUES (1)'))
+    await transaction.execute(request('SET LOCAL ROLE blind'))
+    for (let round = 0; round < 2; round++) {
+      const result = await transaction.execute(request('SELECT generate_series(1, 100000)'))
+      expect((await collect(result)).rows).toHaveLength(100_000)
+    }
+    await transaction.commit()
+    expect(await count()).toBe('1')
   })
 
   it('commits all writes behind an operator, once the server has refused them as a read', async () => {
@@ -224,6 +241,30 @@ describe.skipIf(postgresBin === null)('a statement at a PostgreSQL server', () =
       onTestFinished(() => transaction.rollback())
       await leave(await transaction.execute(request(sql)))
       expect(await count('(SELECT FROM items FOR UPDATE SKIP LOCKED) free')).toBe('0')
+    },
+  )
+
+  it.skipIf(pgbouncerBin === null)(
+    'needs no second connection of a full pooler to tell whether a SELECT writes',
+    async () => {
+      await server.sql(`CREATE VIEW turning AS
+        SELECT n, 1 / (100000 - n) AS last FROM generate_series(1, 100000) n`)
+      const settings = ['pool_mode = transaction', 'default_pool_size = 1']
+      const bouncer = await TestBouncer.start(server, settings)
+      onTestFinished(() => bouncer.remove())
+      const pooled = await openPostgres({ database: 'items', url: bouncer.url(), log: silentLog })
+      onTestFinished(() => pooled.close())
+      await collect(await pooled.execute(request('SELECT n FROM turning LIMIT 1')))
+      const transaction = await begin(pooled)
+      // Its last row would divide by zero.
+      await leave(await transaction.execute(request('TABLE turning')))
+      await transaction.commit()
+      const second = await begin(pooled)
+      await server.sql(`CREATE OR REPLACE VIEW turning AS
+        SELECT add(n) AS n, 1 AS last FROM generate_series(1, 100000) n`)
+      await leave(await second.execute(request('TABLE turning')))
+      await second.commit()
+      expect(await count()).toBe('100000')
     },
   )
 
