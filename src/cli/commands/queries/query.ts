@@ -8,7 +8,7 @@ import { looksLikeRead } from '../../../sql/statements.ts'
 import type { NodesView } from '../../../databases/views.ts'
 import type { DecimalForm } from '../../../query-protocol/results/types.ts'
 import { isNodeAddress, nodeCommand } from '../../command.ts'
-import { type CliContext, Exit } from '../../context.ts'
+import { type CliContext, Exit, OutputClosed } from '../../context.ts'
 import { addAddressOptions, type AddressFlags, connectToNode } from '../../node-client.ts'
 import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../local-node.ts'
@@ -151,6 +151,8 @@ class QueryRun {
   readonly #progress: Progress
   readonly #startedMs: number
   #sql = ''
+  /** All statements of the transaction. */
+  #stepsSql: readonly string[] = []
   #isInTransaction = false
   #thresholds: Promise<NodesView['thresholds'] | null> = Promise.resolve(null)
 
@@ -224,6 +226,7 @@ class QueryRun {
     const separator = isArray ? ',' : this.#format === 'csv' ? '\n' : ''
     const databases = database.split(',')
     const steps = statements.map((text) => addressed(databases, text))
+    this.#stepsSql = steps.map(({ sql }) => sql)
     await client.transaction(
       databases.length === 1 ? database : databases,
       async (transaction) => {
@@ -257,6 +260,14 @@ class QueryRun {
   async explainError(caught: unknown): Promise<unknown> {
     await this.#progress.end()
     const { stderr } = this.#context
+    if (caught instanceof OutputClosed && this.#isInTransaction && this.#flags.readOnly !== true) {
+      const message = 'the reader closed the output, so the transaction was rolled back'
+      const nextStep = 'Send the output to a file, or to a program that reads all of it.'
+      if (!this.#stepsSql.every(looksLikeRead))
+        return new MeshError('ERR_OUTPUT', message, { nextStep, cause: caught })
+      // Even a SELECT may have written, through a function.
+      await stderr.write(`warning: ${message}\n`)
+    }
     const error = caught instanceof MeshError ? this.#inContext(caught) : caught
     const { code, details } = error instanceof MeshError ? error : { code: null, details: {} }
     if (

@@ -730,6 +730,22 @@ describe('db:query progress', () => {
 describe('db:query --transaction', () => {
   const two = ['db:query', 'users', '--transaction', 'UPDATE a SET n = 1', 'DELETE FROM b'] as const
 
+  it.each([
+    [['SELECT 1', 'DELETE FROM b'], 1, /^error: .* rolled back \(ERR_OUTPUT\)/],
+    [['users: SELECT 1'], 0, /^warning: .* rolled back\n$/],
+    [['--read-only', 'SELECT 1'], 0, /^$/],
+  ])('ends %j with exit code %i if the reader closes the output', async (args, code, stderr) => {
+    const process = new FakeProcess({
+      query: () => Promise.resolve(fakeResult({ batches: [[[1]]] })),
+      closesAfterWrites: 0,
+    })
+    expect(await process.run('db:query', 'users', '--transaction', ...args)).toMatchObject({
+      code,
+      stderr: expect.stringMatching(stderr),
+    })
+    expect(process.transactions).toMatchObject([{ end: 'rollback' }])
+  })
+
   it('runs all statements in order in one transaction and prints the results', async () => {
     const process = new FakeProcess({
       query: (sql) =>
