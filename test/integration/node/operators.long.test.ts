@@ -233,6 +233,8 @@ describe('operators', () => {
     try {
       // A finding takes a number of pings: here they come faster.
       const args = ['--membership-preset', 'local', '--membership-probe-interval', '250ms']
+      // That also shortens suspicions, which must still outlast a stall on a busy host.
+      args.push('--membership-suspicion-multiplier', '100')
       const own = await ownMesh.start('db1', { args })
       const seeds = (await own.ready()).tcpMultiaddrs.slice(0, 1)
       const [four] = await Promise.all([
@@ -268,7 +270,9 @@ describe('operators', () => {
       expect((await own.rdb(['reachability'])).stdout).toContain(
         'db4 does not answer at 127.0.0.1:',
       )
-      expect((await own.rdb(['members'])).stdout).toMatch(/db4 .* does not hear this node +│\n/)
+      await expect
+        .poll(async () => (await own.rdbHere(['members'])).stdout)
+        .toMatch(/db4 .* does not hear this node +│\n/)
       // On a busy host db4 may be suspected first, and that is the news then.
       expect(await own.log()).toMatch(/"type":"(?:path-degraded|member-suspected)"/)
     } finally {

@@ -23,7 +23,8 @@ async function start(
 ): Promise<Node> {
   const process = await mesh.start(name, {
     seeds: (await seed?.process.ready())?.tcpMultiaddrs.slice(0, 1) ?? [],
-    args: ['--postgres-listen', '127.0.0.1:0'],
+    // The bursts of clients can stall a node on a busy host. It must not count as failed for that.
+    args: ['--postgres-listen', '127.0.0.1:0', '--membership-suspicion-multiplier', '60'],
     databaseArgs,
   })
   await process.ready()
