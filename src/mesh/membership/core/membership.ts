@@ -369,6 +369,7 @@ export class Membership {
       this.#shared.noteHeard(nowMs)
       this.#components.prober.handleStreamAck(nowMs, input.peerId, input.sequence)
       this.#components.watches.handleStreamAck(nowMs, input.peerId)
+      this.#components.findings.handleStreamAck(nowMs, input.peerId)
     }
     return this.#finish(nowMs)
   }

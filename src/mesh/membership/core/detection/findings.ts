@@ -73,6 +73,20 @@ export class Findings {
     else this.#confirm(nowMs, subject, subject.suspicion.evidence, silentSinceMs)
   }
 
+  /**
+   * A member has answered over its connection. If it is a suspect that gets no datagrams, only
+   * gossipsub can tell it to refute the suspicion, and the first message may have been lost.
+   */
+  handleStreamAck(nowMs: number, peerId: string): void {
+    const { table, options } = this.#deps.shared
+    const entry = table.get(peerId)
+    if (entry === undefined || entry.suspicion === null) return
+    const { suspicion } = entry
+    if (nowMs < (suspicion.repeatedMs ?? suspicion.startedMs) + options.probeIntervalMs) return
+    suspicion.repeatedMs = nowMs
+    this.#deps.outbox.announce(this.#claim(entry, suspicion.evidence, suspicion.accusers[0]))
+  }
+
   /** Declares the failure of a member that the observers agree is dead or lossy. */
   handleAgreed(nowMs: number, finding: Finding, confirmedBy: readonly string[]): void {
     const { subject, evidence, startedMs, announces } = finding
@@ -170,8 +184,12 @@ export class Findings {
       this.#deps.outbox.enqueue(this.#claim(target, evidence))
   }
 
-  #claim({ peerId, incarnation }: MemberEntry, evidence: Evidence): Update {
-    return { kind: 'suspect', peerId, incarnation, from: this.#deps.shared.selfId, evidence }
+  #claim(
+    { peerId, incarnation }: MemberEntry,
+    evidence: Evidence,
+    from = this.#deps.shared.selfId,
+  ): Update {
+    return { kind: 'suspect', peerId, incarnation, from, evidence }
   }
 
   #declare(

@@ -68,6 +68,8 @@ export interface Suspicion {
   isFoundDead: boolean
   /** The first accuser first; the others confirm it. */
   readonly accusers: string[]
+  /** When this node last published the suspicion again; absent until then. */
+  repeatedMs?: number
 }
 
 /**

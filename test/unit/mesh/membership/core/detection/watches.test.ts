@@ -354,6 +354,23 @@ describe('a watch', () => {
       }
     })
 
+    it('hears of its suspicion once a period if it answers only over its connection', () => {
+      bench.answers.set('b', () => 'silence')
+      suspect()
+      const announcedAfter = (afterMs: number): unknown[] => {
+        bench.runUntil(suspectedMs + afterMs)
+        const answer = { peerId: 'b', sequence: 0, answered: true }
+        return bench.machine
+          .handleStreamPing(bench.nowMs, answer)
+          .flatMap((effect) => (effect.kind === 'announce' ? effect.updates : []))
+      }
+      const again = [claim('suspect', 'b', 1, 'a')]
+      expect([500, 1_100, 1_500, 2_200].map(announcedAfter)).toEqual([[], again, [], again])
+      const updates = [recordUpdate('b', 2)]
+      bench.perform(bench.machine.handleUpdates(bench.nowMs, { from: 'b', updates }))
+      expect(announcedAfter(3_500)).toEqual([])
+    })
+
     it('does not hang if it answers over its connection', () => {
       bench.answers.set('b', () => 'silence')
       suspect()
