@@ -74,8 +74,8 @@ export class Findings {
   }
 
   /**
-   * A member has answered over its connection. If it is a suspect that gets no datagrams, only
-   * gossipsub can tell it to refute the suspicion, and the first message may have been lost.
+   * Publishes a suspicion again, at most once a period, if the suspect answers a ping over TCP. A
+   * suspect that receives no UDP learns of the suspicion only by gossipsub, which may drop it.
    */
   handleStreamAck(nowMs: number, peerId: string): void {
     const { table, options } = this.#deps.shared
@@ -84,7 +84,8 @@ export class Findings {
     const { suspicion } = entry
     if (nowMs < (suspicion.repeatedMs ?? suspicion.startedMs) + options.probeIntervalMs) return
     suspicion.repeatedMs = nowMs
-    this.#deps.outbox.announce(this.#claim(entry, suspicion.evidence, suspicion.accusers[0]))
+    const { outbox } = this.#deps
+    for (const update of outbox.urgentFor(entry)) outbox.announce(update)
   }
 
   /** Declares the failure of a member that the observers agree is dead or lossy. */
@@ -184,12 +185,8 @@ export class Findings {
       this.#deps.outbox.enqueue(this.#claim(target, evidence))
   }
 
-  #claim(
-    { peerId, incarnation }: MemberEntry,
-    evidence: Evidence,
-    from = this.#deps.shared.selfId,
-  ): Update {
-    return { kind: 'suspect', peerId, incarnation, from, evidence }
+  #claim({ peerId, incarnation }: MemberEntry, evidence: Evidence): Update {
+    return { kind: 'suspect', peerId, incarnation, from: this.#deps.shared.selfId, evidence }
   }
 
   #declare(

@@ -68,7 +68,7 @@ export interface Suspicion {
   isFoundDead: boolean
   /** The first accuser first; the others confirm it. */
   readonly accusers: string[]
-  /** When this node last published the suspicion again; absent until then. */
+  /** When this node last repeated the suspicion over gossipsub; absent if it has not. */
   repeatedMs?: number
 }
 
