@@ -64,10 +64,11 @@ export default {
     },
     {
       name: 'core-is-pure',
-      comment: 'A core/ folder imports only pure code: no driver, no library, nothing of Node.js.',
+      comment:
+        'A core/ folder imports only pure code: no driver, no library but lru-cache, nothing of Node.js.',
       severity: 'error',
       from: { path: pure },
-      to: { pathNot: pure },
+      to: { pathNot: `${pure}|node_modules/lru-cache/` },
     },
     {
       name: 'dependency-is-declared',

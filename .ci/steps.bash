@@ -76,6 +76,13 @@ remove_group() {
 have_passed() { ! compgen -G "$records/*.owed" >/dev/null; }
 
 report_run() {
+  local owed step
+  # A reader of a long log may see only its end.
+  for owed in $(compgen -G "$records/*.owed"); do
+    step=$(basename "$owed" .owed)
+    printf '\n== the end of the failed step %s\n' "$step"
+    tail --lines 40 "$records/$step.log"
+  done
   printf '\n%6s %6s  %s\n' 'CPU s' 'wall s' 'the dearest test files'
   sort --numeric-sort --reverse "$records"/*.files | awk 'NR <= 20 { printf "%6d %6d  %s\n", $1, $2, $3 }'
   printf '\n%-18s %6s %6s\n' step 'wall s' 'CPU s'

@@ -1,13 +1,13 @@
 openapi: 3.1.0
 info:
   title: ReedBase Mesh, HTTP beside a node
-  version: 0.9.0
+  version: 0.10.0
   summary: Health, queries, views, events and metrics of one node.
   description: |
     Served on 127.0.0.1:7480 unless `http.listen` says otherwise; `rdb status` shows where. On loopback a request must name loopback in its Host
     header; where `http.tokenFile` is set, everything but health and the dashboard's files needs that token, and ten wrong ones within a minute from
-    an address are followed by 429. Requests that come from a page of another site are refused. On loopback without a token every user of the host
-    has access. Errors are `application/problem+json` (RFC 9457) with a code of docs/ERRORS.md, also for invalid HTTP: 400, 408 where a request did not
+    an address are followed by 429. Requests that come from a page of another site are refused. While the node has no token, its own Unix user
+    needs none, and nobody on loopback needs one for `/metrics`. Errors are `application/problem+json` (RFC 9457) with a code of docs/ERRORS.md, also for invalid HTTP: 400, 408 where a request did not
     arrive in time, 417, 431 where its headers are too long. A client that reads nothing for 30 s is disconnected. Fields may be added within v1; none is removed or changes its meaning.
   license:
     name: Apache-2.0
@@ -852,7 +852,7 @@ paths:
     delete:
       tags: [session]
       operationId: endSession
-      summary: Takes the cookie back.
+      summary: Ends the session at the node, and takes the cookie back.
       security: []
       responses:
         '200': { $ref: '#/components/responses/Session' }
@@ -902,7 +902,11 @@ components:
   securitySchemes:
     bearer:
       { type: http, scheme: bearer, description: The text of the file that `http.tokenFile` names. }
-    session: { type: apiKey, in: cookie, name: reedbase_session }
+    session:
+      type: apiKey
+      in: cookie
+      name: reedbase_session_SUFFIX
+      description: SUFFIX stands for the last eight characters of the node's PeerId.
   responses:
     Problem:
       {
@@ -1517,22 +1521,8 @@ components:
           type: array
           items: { $ref: '#/components/schemas/NodeRow' }
         tokenProblem: { type: string, description: Why this node refuses leases. }
-        isHttpOpen: { type: boolean, description: HTTP serves clients without a token. }
-        ignoredRoles:
-          type: array
-          description: Roles that PostgreSQL clients have named, while they ran as the node's.
-          items:
-            type: object
-            required: [database, role, nodeRole]
-            properties:
-              database: { type: string }
-              role: { type: string }
-              nodeRole: { type: string }
-        postgres:
-          {
-            type: [string, 'null'],
-            description: '`host:port` for PostgreSQL clients; absent from older nodes.',
-          }
+        isHttpOpen: { type: boolean, description: The node's own Unix user needs no token. }
+        postgres: { type: [string, 'null'], description: '`host:port` for PostgreSQL clients.' }
         databases:
           type: array
           items:
@@ -1581,7 +1571,7 @@ components:
             problem: { type: [string, 'null'], description: Why it fails; null while it answers. }
         settings:
           {
-            description: Settings of the whole mesh; absent from older nodes.,
+            description: Settings of the whole mesh.,
             type: object,
             required: [version, problems],
             properties:

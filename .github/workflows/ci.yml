@@ -42,7 +42,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # Tests build earlier releases from the history.
+          # Tests build the last release from the history.
           fetch-depth: 0
       - uses: mamba-org/setup-micromamba@v2
       - run: chown -R root .

@@ -74,7 +74,7 @@ spec:
         # A keyring that others may read is refused, and a mounted secret is one; it is copied once, since rotations change it in place. The volume's own
         # folder belongs to the cluster, so the node has one of its own in it.
         - name: folders
-          image: reedbase-mesh:0.9.0
+          image: reedbase-mesh:0.10.0
           # This runs again whenever the pod's sandbox is made anew, with the volumes as they were.
           command:
             - sh
@@ -94,11 +94,12 @@ spec:
             - { name: run, mountPath: /run/reedbase }
       containers:
         - name: node
-          image: reedbase-mesh:0.9.0
+          image: reedbase-mesh:0.10.0
           args:
             - start
             - --name=$(POD_NAME)
             - --data-dir=/data/node
+            # Each 0.0.0.0 also takes IPv6 if the advertised address of the pod is an IPv6 address.
             - --listen=0.0.0.0:7400
             - --advertise=$(POD_IP)
             - --seed=dns:reedbase-mesh:7400

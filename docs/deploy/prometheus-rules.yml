@@ -127,19 +127,14 @@ groups:
               'Stop the copy, and delete identity.key from its data folder. Keep the file of a
               primary.',
           }
-      # Nodes of version 0.2 have no measured ratio.
       - alert: ReedbaseCpuHigh
-        expr:
-          (avg_over_time(reedbase_measured_cpu_ratio[1m]) or (avg_over_time(reedbase_cpu_ratio[1m])
-          unless on (instance) reedbase_drill_active == 1)) > 0.9
+        expr: avg_over_time(reedbase_measured_cpu_ratio[1m]) > 0.9
         for: 5m
         labels: { severity: critical, rule: cpu }
         annotations:
           { summary: 'CPU of {{ $labels.instance }} is {{ $value | humanizePercentage }}' }
       - alert: ReedbaseMemoryHigh
-        expr:
-          (reedbase_measured_memory_ratio or on (job, instance) (reedbase_memory_ratio unless on
-          (instance) reedbase_drill_active == 1)) > 0.95
+        expr: reedbase_measured_memory_ratio > 0.95
         for: 1m
         labels: { severity: critical, rule: memory }
         annotations:

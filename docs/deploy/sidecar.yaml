@@ -31,7 +31,7 @@ spec:
       initContainers:
         # A node refuses a keyring that others may read, as a mounted secret is.
         - name: keyring
-          image: reedbase-mesh:0.9.0
+          image: reedbase-mesh:0.10.0
           command:
             [sh, -ec, 'install -d -m 0700 /data/node; install -m 0600 /secrets/keyring /data/node']
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
@@ -39,19 +39,22 @@ spec:
             - { name: data, mountPath: /data }
             - { name: secrets, mountPath: /secrets, readOnly: true }
         - name: node
-          image: reedbase-mesh:0.9.0
+          image: reedbase-mesh:0.10.0
           # This makes it a sidecar, which outlives the application.
           restartPolicy: Always
           args:
             - start
             - --name=$(POD_NAME)
             - --data-dir=/data/node
+            # In a dual-stack cluster, this makes the node listen with the IP version of the seeds.
+            - --advertise=$(POD_IP)
             - --seed=dns:shop-nodes:7400
             - --postgres-listen=off
             - --postgres-socket-dir=/run/reedbase
             - --db=shop=postgres://mesh@pg1,pg2,pg3/shop?servers=all&roles=server
           env:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - name: PGPASSWORD
               valueFrom: { secretKeyRef: { name: reedbase-sidecar, key: password } }
           # The request is the node's share of a busy pod. A CPU limit would delay every query.

@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { INTERVAL_MS } from '../../src/databases/archive/history.ts'
-import { RELEASED_VERSIONS } from '../../test/released/recordings.ts'
+import { LAST_RELEASE } from '../../test/released/recordings.ts'
 import { type NodeProcess, startRdb, TestMesh, until } from '../../test/support/processes/nodes.ts'
 import { readFlags, refuse } from '../flags.ts'
 import { BUCKET, startBucket } from '../lab/archive/bucket.ts'
@@ -22,12 +22,12 @@ const usage = `npm run bench -- archive [flags]
 
 Archives and restores databases of 100 MB and 1 GB. Needs Linux, and SeaweedFS's weed on the PATH.
 
-  --against BUILD  a built checkout, or a release (default ${RELEASED_VERSIONS.at(-1)})
+  --against BUILD  a built checkout, or the last release (default ${LAST_RELEASE})
   --short          a hundredth of that, in one round, to see that the bench runs; too short for figures
   --check          exit with 1 on a loss to the release's restore, or to a recorded ratio`
 const { values: flags } = readFlags(usage, {
   options: {
-    against: { type: 'string', default: RELEASED_VERSIONS.at(-1) ?? '' },
+    against: { type: 'string', default: LAST_RELEASE },
     check: { type: 'boolean' },
     short: { type: 'boolean' },
   },

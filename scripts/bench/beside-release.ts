@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { SETTLED_AFTER_MS } from '../../src/base/process/heap-growth.ts'
 import type * as Library from '../../src/index.ts'
-import { RELEASED_VERSIONS } from '../../test/released/recordings.ts'
+import { LAST_RELEASE } from '../../test/released/recordings.ts'
 import type { NodeProcess } from '../../test/support/processes/nodes.ts'
 import { refuse } from '../flags.ts'
 import { CHECKOUT } from '../lab/lab-node.ts'
@@ -13,14 +13,14 @@ import { compare, type Measure, type Target, type Unit } from './rounds.ts'
 import { MARGIN, report, type Verdict } from './verdict.ts'
 
 export const FLAGS = {
-  against: { type: 'string', default: RELEASED_VERSIONS.at(-1) ?? '' },
+  against: { type: 'string', default: LAST_RELEASE },
   only: { type: 'string', default: '' },
   rounds: { type: 'string', default: '3' },
   check: { type: 'boolean', default: false },
 } as const
 
 export const FLAGS_USAGE = `
-  --against BUILD  a built checkout, or a release (default ${FLAGS.against.default})
+  --against BUILD  a built checkout, or the last release (default ${FLAGS.against.default})
   --only TEXT      only the rows whose name has this text
   --rounds N       rounds for each row (default ${FLAGS.rounds.default})
   --check          exit with 1 if a row is over ${MARGIN} times worse than in the release`

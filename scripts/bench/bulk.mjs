@@ -11,14 +11,14 @@ import duckdb from '@duckdb/node-bindings'
 import Table from 'cli-table3'
 import { request as httpRequest } from 'undici'
 import { toRequest } from '../../dist/client/request.js'
-import { RELEASED_VERSIONS } from '../../test/released/recordings.ts'
+import { LAST_RELEASE } from '../../test/released/recordings.ts'
 import { readFlags } from '../flags.ts'
 import { connectQueries, importBuilt, startServer, THIS_CHECKOUT } from './hop-build.mjs'
 import { otherBuild } from './other-build.ts'
 
 const usage = `npm run bench -- bulk [options]
   --check        exit with 1 below 0.9 times the other build, in rows a second or in bytes a second beside small queries
-  --against BUILD a built checkout, or a release (${RELEASED_VERSIONS.at(-1)})
+  --against BUILD a built checkout, or the last release (${LAST_RELEASE})
   --only HALF    rows, or small: only the rows of flights, or only the small queries
   --short        1 round, fewer rows and small queries: that it runs to its end, not for figures
   --rounds N     interleaved rounds; the medians count (15)
@@ -29,7 +29,7 @@ const { values: flags } = readFlags(usage, {
   allowNegative: true,
   options: {
     check: { type: 'boolean' },
-    against: { type: 'string', default: RELEASED_VERSIONS.at(-1) },
+    against: { type: 'string', default: LAST_RELEASE },
     short: { type: 'boolean' },
     rounds: { type: 'string' },
     json: { type: 'string' },

@@ -276,7 +276,7 @@ async function onDuckDb(name: string): Promise<void> {
   await far.node.json(['db:create', 'shop'])
   const elsewhere = await clientAt(far.port, 'shop')
   await elsewhere.query(SCHEMA)
-  const { node, port } = await nodes.start(['--follow', 'shop'], flags.checkout)
+  const { node, port } = await nodes.start(['--follow', 'shop,consistency=node'], flags.checkout)
   const localRead = ['db:query', 'shop', '/*+ rdb: local-only */ FROM others']
   await until('the copy', async () => (await node.rdb(localRead)).code === 0)
   const [reader, here] = [await clientAt(port, 'shop'), await clientAt(port, 'shop')]

@@ -47,11 +47,9 @@ export async function connectQueries(checkout, clusterKey, address, isDirect) {
   await mesh.start()
   const dialled = await mesh.dial(address)
   const roundTripMs = await mesh.ping(dialled)
-  // Releases up to 0.5.0 open a direct stream for the first query.
-  const open = mesh.openShared ?? (isDirect ? mesh.openDirect : mesh.open)
   const client = new QueryConnections({
-    open: open.bind(mesh),
-    openDirect: isDirect ? mesh.openAlone?.bind(mesh) : undefined,
+    open: mesh.openShared.bind(mesh),
+    openDirect: isDirect ? mesh.openAlone.bind(mesh) : undefined,
     roundTripMs: () => roundTripMs,
   })
   const close = async () => {

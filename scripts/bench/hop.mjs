@@ -10,7 +10,7 @@ import { Pool } from 'undici'
 import { secureOutbound } from '../../dist/mesh/transport/direct/handshake.js'
 import { TICKET_ID_BYTES } from '../../dist/mesh/transport/direct/tickets.js'
 import { toRequest } from '../../dist/client/request.js'
-import { RELEASED_VERSIONS } from '../../test/released/recordings.ts'
+import { LAST_RELEASE } from '../../test/released/recordings.ts'
 import { readFlags } from '../flags.ts'
 import { connectQueries, startServer, THIS_CHECKOUT } from './hop-build.mjs'
 import { freePort, grpcAnswer, moleculerOptions, rawFrames } from './hop-parts.mjs'
@@ -18,7 +18,7 @@ import { otherBuild } from './other-build.ts'
 
 const usage = `npm run bench -- hop [options]
   --check          exit with 1 below 0.9 times the requests a second of the other build
-  --against BUILD  a built checkout, or a release (${RELEASED_VERSIONS.at(-1)})
+  --against BUILD  a built checkout, or the last release (${LAST_RELEASE})
   --no-direct      keep the queries of both builds on libp2p
   --short          2 rounds of 100 ms: that it runs to its end, not for figures
   --rounds N       interleaved rounds; the medians count (31)
@@ -33,7 +33,7 @@ const { values: flags } = readFlags(usage, {
   allowNegative: true,
   options: {
     check: { type: 'boolean' },
-    against: { type: 'string', default: RELEASED_VERSIONS.at(-1) },
+    against: { type: 'string', default: LAST_RELEASE },
     direct: { type: 'boolean', default: true },
     short: { type: 'boolean' },
     rounds: { type: 'string' },

@@ -7,6 +7,8 @@ const fromSources = (line: string): Run => script(`scripts/bench/${line}`, FROM_
 process.exitCode = await runMenu('bench', {
   everyday: ['everyday statements, beside the last release', built('everyday/main.ts')],
   calls: ['the function calls of a read, beside recorded counts', built('calls/main.ts')],
+  logins: ['new connections, beside the last release', built('logins.ts')],
+  question: ['reads that see every commit, beside consistency=node', built('question.ts')],
   overload: ['what three servers carry, beside Pgpool-II', built('overload/main.ts')],
   spike: ['reads at an overloaded host, beside HAProxy', built('spike/main.ts')],
   trouble: ['reads while one copy is sick, beside HAProxy', built('trouble/main.ts')],
@@ -19,6 +21,7 @@ process.exitCode = await runMenu('bench', {
 
   hop: ['an empty forwarded query, beside HTTP, gRPC and Moleculer', fromSources('hop.mjs')],
   bulk: ['large results, beside HTTP', fromSources('bulk.mjs')],
+  codecs: ['the own protobuf and Arrow code, beside libraries', fromSources('codecs/main.ts')],
 
   layouts: [
     'the choice of a copy on generated layouts, simulated',

@@ -9,12 +9,12 @@
  */
 import { plain, wireSamples } from '../../test/support/wire-samples.ts'
 
-const recordings = (await wireSamples()).map(({ name, encode, decode }) => {
+const recordings = (await wireSamples()).map(async ({ name, encode, decode }) => {
   const bytes = encode()
   return {
     name,
     bytes: Buffer.from(bytes).toString('hex'),
-    meaning: plain(decode(new Uint8Array(bytes))),
+    meaning: plain(await decode(new Uint8Array(bytes))),
   }
 })
-process.stdout.write(`${JSON.stringify(recordings, null, 1)}\n`)
+process.stdout.write(`${JSON.stringify(await Promise.all(recordings), null, 1)}\n`)

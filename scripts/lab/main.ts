@@ -53,6 +53,7 @@ try {
 
     postgres: ['PostgreSQL servers fail', lab('./postgres/main.ts')],
     patroni: ['primaries under Patroni fail', lab('./patroni/main.ts')],
+    'cut-off': ['a node and its replica lose their network', lab('./cut-off/main.ts')],
     writers: ['servers that all take writes fail', lab('./writers/main.ts')],
     applications: [
       'Redmine, MediaWiki, PostGraphile and sysbench on replicas',

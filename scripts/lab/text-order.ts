@@ -1,12 +1,13 @@
 /**
- * Sorts, filters, groups and joins generated tables and real files, in this checkout and
- * in releases. A wrong answer that a release warned of must warn. A right one that had no warning
- * must have none.
+ * Sorts, filters, groups and joins generated tables and real files, in this checkout and in the
+ * last release. A wrong answer that the release warned of must warn. A right one that had no
+ * warning must have none.
  */
 import { execFileSync } from 'node:child_process'
 import { copyFile, mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { LAST_RELEASE } from '../../test/released/recordings.ts'
 import { row, workbook } from '../../test/support/workbook.ts'
 import { otherBuild } from '../bench/other-build.ts'
 import { readFlags } from '../flags.ts'
@@ -15,7 +16,6 @@ import { type Question, TABLES } from './text-order-tables.ts'
 
 const USAGE =
   'usage: npm run lab -- text-order [--files FOLDER] [--against RELEASE_OR_BUILT_CHECKOUT]...'
-const RELEASES = ['0.3.0', '0.4.0', '0.5.0']
 const SAMPLES = inCheckout('node_modules/vega-datasets/data')
 const SAMPLE_BYTES_MAX = 2_000_000
 
@@ -36,7 +36,7 @@ type Answers = Record<string, { readonly values: string[]; readonly warns: boole
 
 export async function runLab(args: readonly string[]): Promise<number> {
   const options = {
-    against: { type: 'string', multiple: true, default: RELEASES },
+    against: { type: 'string', multiple: true, default: [LAST_RELEASE] as string[] },
     files: { type: 'string', default: SAMPLES },
   } as const
   const { against, files } = readFlags(USAGE, { args: [...args], options }).values

@@ -346,8 +346,8 @@ export const ERRORS = {
     'no',
     3,
   )(
-    'The other node runs a version that lacks this feature.',
-    'Update that node; rdb members --wide shows the version of each.',
+    'The other node runs a release that is too old to work with this one.',
+    'Upgrade through 0.9.0: bring all nodes to 0.9.0 first, and then to this version.',
   ),
   ERR_NODE_STOPPED: entry(
     'no',
@@ -392,7 +392,7 @@ export const ERRORS = {
     3,
   )(
     'An HTTP request has no token, or a wrong one.',
-    'Send the header Authorization: Bearer with the content of the file that http.tokenFile names.',
+    'Create a token at the node with rdb tokens:add NAME, or take that of http.tokenFile. Send it as Authorization: Bearer TOKEN.',
   ),
   ERR_TOKEN_THROTTLED: transient(
     'This address sent too many wrong tokens, and is refused for up to a minute.',

@@ -1,3 +1,5 @@
+import pMap, { pMapStop } from 'p-map'
+
 /**
  * Does the work for each item, for at most `width` at once. After a failure no further item is
  * begun, and the first error is thrown once the running ones have ended.
@@ -7,20 +9,17 @@ export async function inParallel<Item>(
   width: number,
   work: (item: Item) => Promise<void>,
 ): Promise<void> {
-  const iterator = items[Symbol.iterator]()
   const errors: unknown[] = []
-  const lanes: Array<Promise<void>> = []
-  const run = async (first: Item): Promise<void> => {
+  // A mapper that rejects would make pMap reject at once, while other work still runs.
+  const run = async (item: Item): Promise<typeof pMapStop | undefined> => {
+    if (errors.length > 0) return pMapStop
     try {
-      await work(first)
-      for (let next; errors.length === 0 && (next = iterator.next()).done !== true;)
-        await work(next.value)
+      await work(item)
     } catch (error) {
       errors.push(error)
     }
+    return undefined
   }
-  for (let next; lanes.length < width && (next = iterator.next()).done !== true;)
-    lanes.push(run(next.value))
-  await Promise.all(lanes)
+  await pMap(items, run, { concurrency: width })
   if (errors.length > 0) throw errors[0]
 }

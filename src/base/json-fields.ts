@@ -10,14 +10,18 @@ export function isListOf<Item>(
   return Array.isArray(value) && value.length <= countMax && value.every((item) => isItem(item))
 }
 
+/** Returns undefined for a text that is not JSON. */
+export function parseJson(json: string | Uint8Array): unknown {
+  try {
+    return JSON.parse(typeof json === 'string' ? json : Buffer.from(json).toString('utf8'))
+  } catch {
+    return undefined
+  }
+}
+
 /** Parses a JSON object. Other texts yield no fields, and the caller refuses the missing ones. */
 export function parseFields(json: string | Uint8Array): Fields {
-  const text = typeof json === 'string' ? json : Buffer.from(json).toString('utf8')
-  try {
-    return fieldsOf(JSON.parse(text))
-  } catch {
-    return {}
-  }
+  return fieldsOf(parseJson(json))
 }
 
 export function encodeJson(value: unknown): Uint8Array {

@@ -155,16 +155,8 @@ async function localOpener(
     returns: (ended) => untilReturned(node.dataDir, ended),
     hasRestarted: () => hasRestarted(node.dataDir, node.startedWallMs),
     target: node.socketPath,
-    open: async (_path, protocol, signal) => {
-      if (!isCommandLine) return await openLocal(node, protocol, signal)
-      try {
-        return await openLocal(node, COMMAND_LINE_QUERY_PROTOCOL, signal)
-      } catch (error) {
-        if (!(error instanceof MeshError) || error.code !== 'ERR_PROTOCOL') throw error
-        // Nodes before 0.3 have no reserved slots.
-        return await openLocal(node, protocol, signal)
-      }
-    },
+    open: (_path, protocol, signal) =>
+      openLocal(node, isCommandLine ? COMMAND_LINE_QUERY_PROTOCOL : protocol, signal),
     close: () => Promise.resolve(),
     lossText: `the node at ${node.dataDir} ended`,
     remedy: 'Start it again with rdb start',

@@ -68,7 +68,8 @@ export interface RouteWishes {
   readonly maxStalenessMs?: number
   /**
    * What a read must see: all commits (`strong`), those through the connected node (`node`), or
-   * whatever its copy has (`eventual`). Default: as the database is set, or else `node`.
+   * whatever its copy has (`eventual`). Default: as the database is set, or else all commits, and
+   * while the primary is down all that a failover would keep.
    */
   readonly consistency?: 'strong' | 'node' | 'eventual'
   /** Strategy to use instead of the database's. */

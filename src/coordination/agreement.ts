@@ -4,7 +4,7 @@
  */
 import { hasTimedOut } from '../base/core/time-limit.ts'
 import { MeshError } from '../base/errors.ts'
-import type { Clock } from '../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../base/time/clock.ts'
 import type { Log } from '../base/log.ts'
 import type {
   AgreedValue,
@@ -116,19 +116,7 @@ export class Agreement implements Coordination {
     signal.throwIfAborted()
     const leftMs = this.#discoveryLeftMs
     if (this.#source !== null || leftMs <= 0) return
-    const { clock } = this.#deps
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const timer = clock.setTimer(leftMs, resolve)
-    const giveUp = (): void => {
-      if (hasTimedOut(signal)) resolve()
-      else reject(signal.reason as Error)
-    }
-    signal.addEventListener('abort', giveUp, { once: true })
-    try {
-      await Promise.race([promise, this.#opened.promise])
-    } finally {
-      signal.removeEventListener('abort', giveUp)
-      timer.cancel()
-    }
+    await waitAtMost(this.#deps.clock, leftMs, this.#opened.promise, signal)
+    if (!hasTimedOut(signal)) signal.throwIfAborted()
   }
 }

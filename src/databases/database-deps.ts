@@ -5,6 +5,7 @@ import type { AskedPosition } from '../engines/engine.ts'
 import type { CommitQuestion, Commits } from '../engines/postgres/commits/recent-commits.ts'
 import type { PeerStatus } from '../mesh/latency/core/peer-status.ts'
 import type { Member, PrimaryInUse } from '../mesh/membership/core/types.ts'
+import type { Census } from './copies/outage/outage.ts'
 import type { RemoteCopiesDeps } from './copies/remote-copies.ts'
 import type { Tunnels } from './tunnels/tunnels.ts'
 import type { WriterDeps } from './writer/writer.ts'
@@ -38,7 +39,8 @@ export interface DatabaseDeps extends RemoteCopiesDeps {
     mayBeShared?: boolean,
   ) => Promise<AskedPosition | null>
   /** Whether a peer's node is known to have stopped, unlike one that merely does not answer. */
-  readonly hasStopped?: (peerId: string) => boolean
+  readonly hasStopped?: (peerId: string) => boolean | 'unknown'
+  readonly censusOf: (database: string) => Census
   /** Asks a peer for the position of its primary's last commit. Never rejects. */
   readonly askCommitted: (peerId: string, database: string) => Promise<string | null>
   /** Asks a peer how far its copy has got. Never rejects. */

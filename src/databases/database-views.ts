@@ -1,8 +1,8 @@
 /** Shows operators what the owners of the databases know. */
+import type { PeerStatusVerdict } from '../mesh/latency/core/peer-status.ts'
 import { isCitus } from '../base/core/clusters.ts'
 import { wallOf, type Clock } from '../base/time/clock.ts'
 import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
-import type { Assessment } from '../mesh/latency/peer-health.ts'
 import type { LoadPlane } from '../mesh/load/open-load.ts'
 import type { MemberViews } from '../mesh/member-views.ts'
 import type { DatabaseOffer } from '../mesh/membership/core/types.ts'
@@ -251,7 +251,7 @@ export class DatabaseViews {
     )
   }
 
-  #slowness(database: Database, peerId: string): Assessment | null {
+  #slowness(database: Database, peerId: string): PeerStatusVerdict | null {
     const problem = this.#readProblem(database, peerId)
     return problem && { status: 'degraded', reason: problem.reason }
   }
@@ -263,7 +263,7 @@ export class DatabaseViews {
     const self = memberViews.self()
     const { overloaded, reason } = load.monitor.loadFor(database.name)
     const { reportedForecast } = load.monitor
-    const assessed: Assessment = local.ready
+    const assessed: PeerStatusVerdict = local.ready
       ? (serverProblem(database, self.peerId, database.offer) ??
         this.#slowness(database, self.peerId) ?? {
           status: overloaded ? 'degraded' : 'healthy',
@@ -367,7 +367,7 @@ function serverProblem(
   database: Database,
   peerId: string,
   offer: DatabaseOffer | null,
-): Assessment | null {
+): PeerStatusVerdict | null {
   if (offer !== null && isWaitingPrimary(peerId, offer)) return waiting
   const refused = database.refusedPrimary(peerId)
   const settings = settingsProblem(offer?.server?.otherSettings)

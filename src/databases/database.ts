@@ -4,8 +4,7 @@
  * placement and the views for operators all ask it.
  */
 import { COORDINATOR_GROUP, isCitus } from '../base/core/clusters.ts'
-import { DEFAULT_CONSISTENCY, type ReadLevel } from '../base/core/consistency.ts'
-import { hasLabels } from '../base/core/labels.ts'
+import type { ReadLevel } from '../base/core/consistency.ts'
 import { MeshError } from '../base/errors.ts'
 import type { WaitingRead, QueryEngine } from '../engines/engine.ts'
 import { ServerList } from '../engines/postgres/server-list.ts'
@@ -18,8 +17,8 @@ import type {
   SeenPromotion,
 } from '../mesh/membership/core/types.ts'
 import type { RouteHints } from '../sql/hints.ts'
-import { isInZone, wantedLabels } from '../sql/places.ts'
 import type { TableDifference } from './copies/core/copy-comparison.ts'
+import { CarriedSettings } from './copies/carried-settings.ts'
 import type { Copy } from './copies/copy.ts'
 import { Holders } from './copies/holders.ts'
 import { PeerCopy } from './copies/peer-copy.ts'
@@ -54,12 +53,11 @@ export class Database {
   readonly #holders: Holders
   readonly questions: PrimaryQuestions
   readonly reads: FreshReads
+  readonly carriedSettings: CarriedSettings
   #local: LocalCopy | null = null
   #list: ServerList | null = null
   readonly #servers: ListedServers
   #localSinceMs = -Infinity
-  /** Whether this node has restarted, and has not seen a primary since. */
-  #hasRestarted: boolean
   settings: ReadSettings = {}
   /** Rises with each change of a copy's role or health, of the settings, and with each pause. */
   epoch = 0
@@ -72,7 +70,6 @@ export class Database {
   constructor(name: string, deps: DatabaseDeps, memory: PrimaryMemory | null = null) {
     this.name = name
     this.#deps = deps
-    this.#hasRestarted = memory !== null
     const shared = { ...deps, database: name }
     this.#writer = new Writer({
       ...shared,
@@ -81,6 +78,10 @@ export class Database {
     })
     this.#holders = new Holders(shared)
     this.questions = new PrimaryQuestions(this, deps, this.#writer)
+    this.carriedSettings = new CarriedSettings({
+      replicas: () => this.questions.replicaDefaults(),
+      clock: deps.clock,
+    })
     this.#servers = new ListedServers({
       onAdded: (server) => this.#follow(server),
       onRemoved: ({ address }) => this.handleGone(address),
@@ -90,7 +91,16 @@ export class Database {
     this.reads = new FreshReads({
       ...deps,
       copies: this,
-      hasRestarted: () => this.#hasRestarted,
+      outage: {
+        database: name,
+        way: () => this.questions.way(),
+        ownCopies: () =>
+          this.#local === null
+            ? this.#servers.byAddress
+            : new Map([[deps.self.peerId, this.#local]]),
+        census: () => deps.censusOf(name),
+        askMember: (peerId) => this.questions.sightingAt(peerId),
+      },
       isStarved: () => deps.isStarved?.(name) === true,
       isPressed: () => deps.isPressed?.() === true,
       isPrimaryOverloaded: () => this.isOverloadedAt(this.primary?.peerId ?? ''),
@@ -101,10 +111,6 @@ export class Database {
       local: () => this.#local,
       primary: () => this.primary,
       isPrimaryUp: () => this.questions.answering() !== undefined,
-      isHandingOver: () => {
-        const { offer } = this.#atPeer(this.primary?.peerId ?? '')
-        return offer?.engine === 'duckdb' && offer.server?.report?.state === 'standby'
-      },
       roundTripMs: () => this.roundTripMs,
       askCommitted: (finish) => this.questions.askCommitted(finish),
     })
@@ -158,11 +164,6 @@ export class Database {
   /** Whether a peer has or had a copy, or this node lists servers. */
   get hasOtherCopies(): boolean {
     return this.#holders.peerIds.size + this.listed.length > 0
-  }
-
-  /** Whether a copy may pass over some marks of a statement (sql/column-marks.ts). */
-  get hasOlderCopies(): boolean {
-    return this.#holders.hasOlder
   }
 
   /** The engine that knows the catalog: the local copy's, or a listed server's. */
@@ -299,34 +300,13 @@ export class Database {
   /** A limit on staleness replaces the database's consistency, but not that of the hints. */
   consistencyOf(hints: Partial<RouteHints>): ReadLevel {
     const { consistency, maxStalenessMs } = hints
-    const level =
-      consistency ?? (typeof maxStalenessMs === 'number' ? 'eventual' : this.#ownConsistency)
-    // Such a read could not turn to the primary, and would fail at a replica that lags.
-    return level === 'latest' && this.#rulesOutPrimary(hints) ? DEFAULT_CONSISTENCY : level
-  }
-
-  /** Whether reads are recorded, because a later one at the default level could see less. */
-  get recordsReads(): boolean {
-    const mayGoBack = this.#local?.isSource !== true
-    return mayGoBack && this.settings.consistency === undefined && this.isReplicated
-  }
-
-  #rulesOutPrimary({ zone = null, labels = null }: Partial<RouteHints>): boolean {
-    if (zone === null && labels === null) return false
-    return !this.candidates().some(({ peerId, role, member }) => {
-      const { record } = member.signed
-      return (
-        (role === 'primary' || peerId === this.primary?.peerId) &&
-        (zone === null || isInZone(record, zone)) &&
-        hasLabels(wantedLabels({ labels }) ?? [], record.labels)
-      )
-    })
+    return consistency ?? (typeof maxStalenessMs === 'number' ? 'eventual' : this.#ownConsistency)
   }
 
   /** A node without a copy or a setting is at least as strict as the primary's node. */
   get #ownConsistency(): ReadLevel {
     if (this.settings.consistency !== undefined) return this.settings.consistency
-    if (this.#local !== null) return DEFAULT_CONSISTENCY
+    if (this.#local !== null) return 'latest'
     const { primary } = this
     const isStrong = primary !== null && this.#atPeer(primary.peerId).offer?.hasStrongReads === true
     return isStrong ? 'strong' : 'latest'
@@ -337,10 +317,10 @@ export class Database {
     if (this.isReplicated) this.reads.positions.handleWritten()
   }
 
-  /** Call it when a copy has answered a statement, before its client hears of it. */
-  handleSeenAt(peerId: string): void {
-    if (this.#ownConsistency === 'latest' && this.isReplicated && this.isPrimaryAt(peerId))
-      this.reads.positions.handleSeen()
+  /** Call it when a copy has answered a read of this node's clients. */
+  handleReadAt(peerId: string): void {
+    if (this.#ownConsistency === 'latest' && this.isPrimaryAt(peerId))
+      this.reads.positions.handleReadAtPrimary()
   }
 
   /** Whether the copy at a node is the primary. */
@@ -555,6 +535,7 @@ export class Database {
     if (postgres === null) return
     postgres.askCommits = (question) => this.questions.commitsFor(question)
     postgres.defaults.primary = () => this.questions.defaults()
+    postgres.carriedSettings = this.carriedSettings
     postgres.lasting = (position) => this.reads.standbys.lasting(position)
   }
 
@@ -563,8 +544,7 @@ export class Database {
     const { self } = this.#deps
     this.#servers.update(this.#list)
     this.raiseEpoch()
-    for (const id of [self.peerId, ...this.listed.map(({ address }) => address)])
-      this.reads.forget(id)
+    for (const id of [self.peerId, ...this.listed.map(({ address }) => address)]) this.#forget(id)
     // Without its list the database would forget which listed server was its primary.
     const mayOpen = this.#deps.discovers === true && this.#localSinceMs === -Infinity
     if (!mayOpen) this.#writer.handleListed(this.listed)
@@ -573,15 +553,12 @@ export class Database {
     // The writer may have changed the roles of the servers.
     this.raiseEpoch()
     this.#writer.checkRivals(self, this.offer)
-    if (!this.#hasRestarted || this.questions.answering() === undefined) return
-    this.#hasRestarted = false
-    if (this.recordsReads) this.reads.handleRestart()
   }
 
   /** Takes a member's copy from its record, or null. Returns whether `settle` must follow. */
   handleOffer(record: MemberRecord, offer: DatabaseOffer | null): boolean {
     this.raiseEpoch()
-    this.reads.forget(record.peerId)
+    this.#forget(record.peerId)
     if (offer === null) return this.#holders.remove(record.peerId) && this.handleGone(record.peerId)
     this.#holders.add(record)
     // A follower reports no tables, so those of a copy that it has replaced would stay.
@@ -601,7 +578,7 @@ export class Database {
   handleGone(peerId: string): boolean {
     const node = { peerId, name: peerId }
     this.raiseEpoch()
-    this.reads.forget(peerId)
+    this.#forget(peerId)
     this.#tables.forget(peerId)
     this.#writer.checkRivals(node, null)
     return this.#writer.handleOffer(node, null)
@@ -611,7 +588,7 @@ export class Database {
   handleForgotten(peerId: string): void {
     this.raiseEpoch()
     this.#holders.forget(peerId)
-    this.reads.forget(peerId)
+    this.#forget(peerId)
   }
 
   /** The member with this record restarts, and should be back within `withinMs`. */
@@ -639,6 +616,11 @@ export class Database {
     this.#writer.stop()
     this.#waitingWrites.stop()
     this.reads.stop()
+  }
+
+  #forget(place: string): void {
+    this.reads.forget(place)
+    this.carriedSettings.forget(place)
   }
 
   #atPeer(peerId: string): PeerCopy {

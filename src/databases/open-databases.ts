@@ -7,6 +7,7 @@ import type { MemberEvent } from '../mesh/membership/core/types.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { ReceivedMessage } from '../mesh/messages/types.ts'
+import { censusOf } from './copies/outage/census.ts'
 import { followStoppedNodes } from './copies/stopped-nodes.ts'
 import { Databases, type DatabasesDeps } from './databases.ts'
 import type { Engines } from './local/open-engines.ts'
@@ -14,6 +15,7 @@ import type { DatabasesOptions } from './options.ts'
 import type { TunnelsPlane } from './tunnels/open-tunnels.ts'
 import { answerAbout } from './writer/position-answers.ts'
 import { PositionRequests } from './writer/position-requests.ts'
+import { answerLines, QUESTIONS_PROTOCOL } from './writer/question-lines.ts'
 import { loadPrimaryMemories, savePrimaryMemories } from './writer/primaries-file.ts'
 import {
   decodePositionRequest,
@@ -30,9 +32,14 @@ const WITH_NEW_RECORD: ReadonlySet<MemberEvent['type']> = new Set([
   'member-returning',
 ])
 
+/** A peer has one, and may open the next before the end of the last has arrived here. */
+const LINES_PER_PEER_MAX = 4
+
 export interface OpenDatabasesDeps extends PlaneDeps {
   readonly options: Pick<OverloadOptions, 'loadIntervalMs'> &
-    Pick<DatabasesOptions, 'databases' | 'allDatabases'>
+    Pick<DatabasesOptions, 'databases' | 'allDatabases'> & {
+      readonly queryTransport: 'auto' | 'libp2p'
+    }
   readonly engines: Pick<Engines, 'engines'>
   readonly membership: MembershipPlane
   readonly messages: Pick<MessagesPlane, 'product'>
@@ -50,7 +57,11 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
   // The written position tells the lag of a replica; the other questions serve reads.
   const count = (peerId: string, { database, about }: PositionRequest, bytes: number): void =>
     mesh.traffic.handleRequest(peerId, about === null ? 'replication' : 'queries', database, bytes)
-  const positions = new PositionRequests({ mesh, messages, nameOf, count, clock, log })
+  const openLine =
+    options.queryTransport === 'auto'
+      ? (peerId: string) => mesh.openAlone(peerId, QUESTIONS_PROTOCOL)
+      : undefined
+  const positions = new PositionRequests({ mesh, messages, openLine, nameOf, count, clock, log })
   const databases = new Databases({
     self: membership.self,
     members: membership.members,
@@ -73,6 +84,7 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     roundTripMsTo: (peerId) => latency.health.latencyTo(peerId) ?? undefined,
     askPosition: (primary, database, mayBeShared) => positions.ask(primary, database, mayBeShared),
     hasStopped: followStoppedNodes(mesh, membership.members),
+    censusOf: (database) => censusOf(membership, database),
     askCommitted: (peerId, database) => positions.askCommitted(peerId, database),
     askShown: (peerId, database) => positions.askShown(peerId, database),
     askInTime: (peerId, database) => positions.askInTime(peerId, database),
@@ -92,7 +104,10 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
       if (type === 'member-joined') databases.handleNewMember()
       if (WITH_NEW_RECORD.has(type)) databases.handleRecord(record)
     },
-    handleGone: (peerId) => databases.handleGone(peerId),
+    handleGone: (peerId) => {
+      positions.handleGone(peerId)
+      databases.handleGone(peerId)
+    },
     handleForgotten: (peerId) => databases.handleForgotten(peerId),
     handleJoined: () => databases.handleJoined(),
     handleRefusing: (isRefusing) => databases.setRefusing(isRefusing),
@@ -123,6 +138,16 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
       ? respond(from.peerId, body)
       : Buffer.of(),
   )
+  const respondOnLine = async (question: string): Promise<{ database: string; text: string }> => {
+    const request = decodePositionRequest(question)
+    if (request === null) return { database: '', text: '' }
+    const { database, about } = request
+    return { database, text: await answerAbout(databases.get(database), about) }
+  }
+  await mesh.handle(QUESTIONS_PROTOCOL, (stream) => answerLines(stream, respondOnLine), {
+    inboundStreamsMax: LINES_PER_PEER_MAX,
+    isDirect: true,
+  })
   databases.start()
   return databases
 }

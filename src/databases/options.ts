@@ -55,7 +55,7 @@ export interface DatabaseOptions {
   readonly strategy: StrategyName | null
   /**
    * The writes that reads through this node must see, unless they ask for something else. Absent:
-   * `node`.
+   * all commits, and while the primary is down all that a failover would keep.
    */
   readonly consistency?: Consistency
   /** Present if reads after a plain BEGIN have the consistency of their session. */

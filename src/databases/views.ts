@@ -120,8 +120,8 @@ export interface LocalCopyView {
   readonly ready: boolean
   /** See `NodeView.lagMs`. */
   readonly lagMs: number | null
-  /** Why the copy does not answer, or has old data; null if all is well. Older nodes omit it. */
-  readonly problem?: CopyProblemView | null
+  /** Why the copy does not answer, or has old data; null if all is well. */
+  readonly problem: CopyProblemView | null
   /** Absent unless the copy is a source or a follower. */
   readonly replication?: ReplicationView
   /** Why a primary with `failover=auto` or `sync=1` refuses writes; otherwise absent. */
@@ -164,8 +164,8 @@ export interface DatabaseView {
   readonly copies: readonly DatabaseCopyView[]
   /** PeerIds of the members that `copies` leaves out, because their server is a listed one. */
   readonly peersBesideServers?: readonly string[]
-  /** Tables that are not the same on all nodes, at most 20; absent from nodes of version 0.2. */
-  readonly differences?: readonly TableDifferenceView[]
+  /** Tables that are not the same on all nodes, at most 20. */
+  readonly differences: readonly TableDifferenceView[]
 }
 
 /** A table that is not the same in all copies of its database. */
@@ -310,8 +310,8 @@ export interface NodeView {
   readonly latencyMs: number | null
   /** Time of the peer's last answer or loss, or of the last load reading of the local node. */
   readonly lastCheckWallMs: number | null
-  /** Whether the last check of the peer got no answer. Older nodes omit it. */
-  readonly timedOut?: boolean
+  /** Whether the last check of the peer got no answer. */
+  readonly timedOut: boolean
   /** Absent unless the copy is a source or a follower, and its node has answered lately. */
   readonly replication?: ReplicationView
   /** Sentences about takeover and unmerged files; absent without any. */

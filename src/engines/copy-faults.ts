@@ -7,7 +7,7 @@ import { MeshError } from '../base/errors.ts'
 /** Why an engine that counts as ready cannot begin or answer any read at the moment. */
 export type Stall = 'frozen' | 'no-connection'
 
-export type CopyFault = Stall | 'damaged' | 'no-memory' | 'no-disk'
+export type CopyFault = Stall | 'damaged' | 'failing' | 'no-memory' | 'no-disk'
 
 /**
  * Every SQLSTATE of the classes 53, 58, F0 and XX (PostgreSQL manual, Appendix A). Null marks a
@@ -57,17 +57,33 @@ const UNREADABLE_PAGE = /^Invalid Input Error: Failed to read file "/
 const NO_DISK = /No space left|quota exceeded|not enough space|failed to offload data block/i
 const CACHE_FAILURE = /^the table .* (?:could not be read|has no room in the cache): /
 
-export function faultOfSqlState(sqlState: string | undefined): CopyFault | null {
-  return POSTGRES_FAULTS.get(sqlState) ?? null
+/** The files of PostgreSQL's source code that open the server's own data and temporary files. */
+const STORAGE_SOURCE = /^(?:md|fd|slru|buffile|fileset|sharedfileset|relmapper|dsm_impl)\.c$/
+
+/** PL/pgSQL, whose RAISE can give any SQLSTATE. */
+export const RAISING_SOURCE = 'pl_exec.c'
+
+/** Whether the server may not open one of its files. A missing GRANT has the same SQLSTATE. */
+export function isFileDenied(sqlState: string | undefined, sourceFile = ''): boolean {
+  return sqlState === '42501' && STORAGE_SOURCE.test(sourceFile)
 }
 
-/** Takes the error of a read at any engine, here or at a peer. */
+export function faultOfSqlState(sqlState?: string, sourceFile?: string): CopyFault | null {
+  if (sourceFile === RAISING_SOURCE) return null
+  return isFileDenied(sqlState, sourceFile) ? 'damaged' : (POSTGRES_FAULTS.get(sqlState) ?? null)
+}
+
+/**
+ * Takes the error of a read at any engine, here or at a peer. An unexpected exception, as of a
+ * custom engine, arrives from a peer as ERR_INTERNAL.
+ */
 export function faultOf(error: unknown): CopyFault | null {
-  if (!(error instanceof MeshError)) return null
+  if (!(error instanceof MeshError) || error.code === 'ERR_INTERNAL') return 'failing'
   const { code, details, message } = error
-  if (code === 'ERR_DATABASE_PATH') return 'damaged'
+  if (code === 'ERR_DATABASE_PATH' || details['reason'] === 'file-denied') return 'damaged'
   if (code === 'ERR_TABLE_FILE') return faultOfTable(error)
   if (details['reason'] === 'frozen') return 'frozen'
+  if (details['reason'] === 'raised') return null
   if (code !== 'ERR_SQL') return POSTGRES_FAULTS.get(details['sqlState']) ?? null
   const ofDuckDb = UNREADABLE_PAGE.test(message) ? 'damaged' : DUCKDB_FAULTS.get(details['kind'])
   if (ofDuckDb === undefined) return POSTGRES_FAULTS.get(details['kind']) ?? null

@@ -43,7 +43,7 @@ export function replicaError(database: string): MeshError {
  */
 export function primaryReadError(
   sender: 'client' | 'read-only client' | 'transaction',
-  what = 'transactions or the log',
+  what = 'transactions, the log or an unlogged table',
 ): MeshError {
   const message = `the statement asks about ${what}, which only the primary knows`
   return new MeshError('ERR_NOT_PRIMARY', message, {

@@ -47,7 +47,8 @@ export interface EngineRequest {
   /** The same object for all queries of one client's connection. Absent: a client of its own. */
   readonly client?: object | undefined
   /** Whether a replica may answer a read of something that is not replicated. Absent: it may. */
-  readonly acceptsReplica?: ((what: 'sequence' | 'foreign-table') => boolean) | undefined
+  readonly acceptsReplica?:
+    ((what: 'sequence' | 'foreign-table' | 'setting') => boolean) | undefined
   /** The node itself wrote the statement, which may use the tables of the mesh. */
   readonly isOwn?: boolean
 }
@@ -97,16 +98,14 @@ export interface FailoverServer {
   report(): ServerReport | null
   /** True for a replica that has lost its primary, and for a primary that was replaced. */
   isOrphaned(): boolean
+  /** True for a follower that keeps its data files because the source's folder is empty. */
+  isSourceEmptied?(): boolean
   /** True for a replica whose settings let it cancel long reads. */
   mayCancelReads?(): boolean
   /** A replica misses nothing that was written longer ago than this; null while unknown. */
   stalenessMs(): number | null
   /** Position of the local primary in its log: `SYSTEM/TIMELINE/LSN`; null while unknown. */
   position(): Promise<string | null>
-  /** The ID that the local primary would give its next transaction, in the place of the LSN. */
-  nextTransaction?(): Promise<string | null>
-  /** @deprecated Nodes do not call it. */
-  followTransactions?(ask: () => Promise<string | null>): void
   /** `unlessSilent` ends the wait for a replica's answer with null if that has stalled. */
   followSilence?(unlessSilent: UnlessSilent): void
   /** `hasWriter` tells whether any server takes the writes of the database. */
@@ -203,6 +202,13 @@ export interface QueryEngine {
    * With it and `awaitPosition`, reads that move between copies never go back in time.
    */
   readonly currentPosition?: (() => Promise<string | null>) | undefined
+  /**
+   * How far a replica has received the log, and so would get if it were promoted. Null if that is
+   * unknown, and at a primary. Never rejects. Absent: `currentPosition` counts.
+   */
+  readonly receivedPosition?: (() => Promise<string | null>) | undefined
+  /** Whether a takeover may have given the writes to another copy, without this one knowing. */
+  readonly mayBeReplaced?: boolean
   /**
    * Whether this copy is still the primary, and no takeover can lose what a read here has seen so
    * far. Absent where the mesh never takes the writes from a primary.

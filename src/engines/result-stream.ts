@@ -1,5 +1,5 @@
 /** The start of an encoded result, and the stream of its batches. Both engines use them. */
-import { encodeArrowSchema } from '../query-protocol/results/arrow-schema.ts'
+import { encodeArrowSchema } from '../query-protocol/results/arrow-writer.ts'
 import type { ColumnData, ColumnField } from '../query-protocol/results/column-field.ts'
 import {
   encodeColumnsBatch,

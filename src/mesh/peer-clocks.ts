@@ -67,7 +67,7 @@ export class PeerClocks {
       )
       check.provenMs = typeof wallMs === 'number' ? Math.max(0, sentWallMs - wallMs) : null
     } catch (error) {
-      // Earlier versions refuse the request. One that does so at once is not slow.
+      // A node that is starting refuses the request. One that does so at once is not slow.
       const isRefused = error instanceof MeshError && error.code === 'ERR_NO_HANDLER'
       check.provenMs = isRefused && clock.nowMs() - sentMs < DOUBTED_MS ? Infinity : null
     }

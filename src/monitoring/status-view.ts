@@ -19,30 +19,30 @@ export interface MonitoredStatus {
   readonly state: MemberState
   readonly uptimeMs: number
   readonly databases: readonly LocalCopyView[]
-  /** The servers of URLs with `servers=all`. Older nodes omit it. */
-  readonly listedServers?: readonly ListedServerView[]
+  /** The servers of URLs with `servers=all`. */
+  readonly listedServers: readonly ListedServerView[]
   /** The copies that this node's reads have left for more than a moment; absent without any. */
   readonly avoidedCopies?: readonly AvoidedCopy[]
   /** Absent unless reads have lately stayed at a busy local copy as too cheap to forward. */
   readonly cheapReads?: CheapReadsView
   /** Absent without recent reads of a database that has replicas. */
   readonly replicaReads?: ReplicaReadsView
-  /** Servers that call themselves primary and get no writes. Older nodes omit it. */
-  readonly refusedPrimaries?: readonly RefusedPrimaryView[]
-  /** Prepared transactions that recovery cannot finish, by database. Older nodes omit it. */
-  readonly transactionsInDoubt?: readonly LocalDoubtView[]
-  /** Databases that `rdb db:pause` holds. Older nodes omit it. */
-  readonly pauses?: readonly PauseView[]
+  /** Servers that call themselves primary and get no writes. */
+  readonly refusedPrimaries: readonly RefusedPrimaryView[]
+  /** Prepared transactions that recovery cannot finish, by database. */
+  readonly transactionsInDoubt: readonly LocalDoubtView[]
+  /** Databases that `rdb db:pause` holds. */
+  readonly pauses: readonly PauseView[]
   readonly load: LoadView
   readonly members: Readonly<Record<MemberState, number>>
   readonly localHealth: LocalHealthView
   /** Null without a partition. */
   readonly partition: PartitionStatusView | null
   readonly quorum: QuorumStatusView
-  /** Null without a coordination group. Older nodes omit it. */
-  readonly coordination?: GroupView | null
-  /** Null unless the nodes agree through etcd. Older nodes omit it. */
-  readonly etcd?: EtcdView['etcd'] | null
+  /** Null without a coordination group. */
+  readonly coordination: GroupView | null
+  /** Null unless the nodes agree through etcd. */
+  readonly etcd: EtcdView['etcd'] | null
   /** Why this node refuses leases although a quorum may answer; otherwise absent. */
   readonly tokenProblem?: string
 }

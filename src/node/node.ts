@@ -13,7 +13,7 @@ import { background } from '../base/background.ts'
 import { Closers } from '../base/closers.ts'
 import { checkAtStart } from './backup/folder-check.ts'
 import type { NodeOptions, OwnOptions } from './config/options.ts'
-import { warnOfRetiredOptions } from './config/retired-options.ts'
+import { migrateConfiguration } from './config/retired/migrate.ts'
 import type { NodeContext } from './context.ts'
 import { openCoordination } from '../coordination/open-coordination.ts'
 import { type NodeOrigin, openControl } from './control/open-control.ts'
@@ -162,7 +162,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const { placement } = queries.service
     const serverLinks = openServerLinks({ membership, databases, routing, placement, clock })
     closers.keep('server links', serverLinks)
-    const postgresClients = await openClientServices(routed)
+    const postgresClients = await openClientServices({ ...routed, serverLinks, pauses })
     const steering = await openSteering(routed)
     const advisoryLocks = closers.keep('advisory locks', await openAdvisoryLocks(routed))
     await load.start()
@@ -227,8 +227,8 @@ async function readFolder(
   const identity = await loadOrCreateIdentity(folder)
   await checkNotDisplaced(folder.path, identity.publicKey.toString())
   await warnIfModesIgnored(join(folder.path, IDENTITY_FILE), observation.log)
-  warnOfRetiredOptions(own.given, observation.log)
-  const { options, ...settings } = await optionsAtStart(own, folder.path)
+  if (origin !== null) await migrateConfiguration(origin.configuration, observation.log)
+  const { options, ...settings } = await optionsAtStart(own, folder.path, observation.log)
   const startedWallMs = systemClock.wallMs()
   const context: NodeContext = {
     options,

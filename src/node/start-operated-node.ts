@@ -12,10 +12,12 @@ import type { InspectedNode, MeshNode } from './mesh-node.ts'
 import { startNode } from './node.ts'
 import { NO_PLUGINS, type NodePlugins } from './plugins.ts'
 import type { Log } from '../base/log.ts'
+import { isOwnUser } from '../base/callers/own-user.ts'
 import type { Tracing } from '../base/tracing.ts'
 import { Alerts } from '../monitoring/alerts/alerts.ts'
 import { openIncidentsFile } from '../monitoring/alerts/incidents-file.ts'
 import type { ServedCertificate } from '../monitoring/alerts/certificate-signals.ts'
+import { openOwnerSecret } from '../servers/access/owner-secret.ts'
 import { loadProtection, type Protection } from '../servers/http/protection/protection.ts'
 import { servesPostgres } from '../servers/postgres/options.ts'
 import type { LoadedTls } from '../servers/listening/tls-files.ts'
@@ -174,14 +176,17 @@ async function operate(
       await recording?.flush()
     },
   })
+  const hasClients = protection !== null || servesPostgres(inspection.options.postgres)
+  const ownerSecret = hasClients ? await openOwnerSecret(inspection.dataDir) : null
   if (protection !== null) {
     const { startHttp } = await import('../servers/http/http-server.ts')
     const { openHistory } = await import('../monitoring/history/open-history.ts')
     const isRecorded = recording !== null
     const history = openHistory({ engine: meshEngine, inspection, alerts, isRecorded })
     const { dashboardFiles: files } = await import('../monitoring/dashboard/dashboard-files.ts')
+    const owner = { isOwnUser, secret: ownerSecret }
     protectionInUse = await startHttp(
-      { inspection, metrics, alerts, recording, history, observer: http, tracing, files },
+      { inspection, metrics, alerts, recording, history, observer: http, tracing, files, owner },
       protection,
     )
   }
@@ -193,6 +198,7 @@ async function operate(
       inspection,
       tls: postgresTls,
       users,
+      ownerSecret,
       observer: postgres,
     })
   }

@@ -17,26 +17,22 @@ export interface NodeStatusView extends MonitoredStatus {
   readonly joinProblem?: { readonly reason: string; readonly nextStep: string }
   readonly pid: number
   readonly version: string
-  /** The commit that the node was built from; null if unknown. Older nodes omit it. */
-  readonly build?: string | null
+  /** The commit that the node was built from; null if unknown. */
+  readonly build: string | null
   readonly listen: { readonly tcpMultiaddrs: readonly string[]; readonly udp: string }
   /** URL of the HTTP server; null without one. */
   readonly http: string | null
-  /** True if HTTP serves clients without a token. Older nodes omit it. */
-  readonly isHttpOpen?: boolean
-  /** `host:port` for PostgreSQL clients; null without them, absent from older nodes. */
-  readonly postgres?: string | null
-  /** Roles that PostgreSQL clients named while they ran as the node's. Older nodes omit it. */
-  readonly ignoredRoles?: ReadonlyArray<Readonly<Record<'database' | 'role' | 'nodeRole', string>>>
+  /** True if HTTP serves the node's own Unix user without a token. */
+  readonly isHttpOpen: boolean
+  /** `host:port` for PostgreSQL clients; null without them. */
+  readonly postgres: string | null
   /** Alerts that are firing. */
   readonly alerts: ReadonlyArray<
     Pick<AlertView, 'rule' | 'severity' | 'subject' | 'summary' | 'sinceWallMs'>
   >
-  /**
-   * The last rolling restart, possibly still running; null before the first. Older nodes omit it.
-   */
-  readonly restart?: RollingRestartView | null
-  /** Settings of the whole mesh. Older nodes omit it. */
-  readonly settings?: SettingsStatusView
+  /** The last rolling restart, possibly still running; null before the first. */
+  readonly restart: RollingRestartView | null
+  /** Settings of the whole mesh. */
+  readonly settings: SettingsStatusView
   readonly counters: Readonly<Record<string, number>>
 }

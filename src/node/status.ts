@@ -19,13 +19,11 @@ import type { NodeContext } from './context.ts'
 import { softwareBuild, softwareVersion } from '../base/version.ts'
 import { flattenCounters } from '../base/metrics/counters.ts'
 import type { UsersPlane } from '../servers/access/users/open-users.ts'
-import type { ServerLinksPlane } from '../postgres-relay/links/open-server-links.ts'
 import { stayBeside } from '../databases/copy-problems.ts'
 import type { DatabaseViews } from '../databases/database-views.ts'
 import type { CopyWatch } from '../databases/replication/watch/open-watch.ts'
 import type { TunnelsPlane } from '../databases/tunnels/open-tunnels.ts'
 import type { PausesPlane } from '../databases/pauses/open-pauses.ts'
-import type { ClientServices } from '../servers/postgres/open-client-services.ts'
 
 export interface StatusDeps extends NodeContext {
   readonly engines: Engines
@@ -44,9 +42,7 @@ export interface StatusDeps extends NodeContext {
   readonly pauses: PausesPlane
   readonly twoPhase: TwoPhasePlane
   readonly forecast: ForecastPlane
-  readonly serverLinks: Pick<ServerLinksPlane, 'targets'>
   readonly tunnels: Pick<TunnelsPlane, 'counters'>
-  readonly postgresClients: Pick<ClientServices, 'roles'>
 }
 
 /** Addresses and alerts that the servers and monitoring add after the node has started. */
@@ -74,23 +70,21 @@ export function nodeStatus(
     queries,
     twoPhase,
     pauses,
-    serverLinks,
     tunnels,
-    postgresClients,
     observation,
     startedWallMs,
     clock,
   }: StatusDeps,
   { httpUrl, isHttpOpen, postgres, alerts }: Announced,
-): NodeStatusView {
-  const { mesh, datagrams, members, names, partitions } = membership
+): Omit<NodeStatusView, 'restart' | 'settings'> {
+  const { mesh, datagrams, members, names, partitions, oldPeers } = membership
   const probations = memberViews.probations()
   const replicaReads = routing.readShares.overview()
   const avoidedCopies = routing.avoided.list()
   const cheapReads = routing.cheapReads.view()
   const stay = replicaReads?.stay ? stayBeside(replicaReads.stay, avoidedCopies) : null
   const counts = memberViews.countByState()
-  const refusal = counts.alive <= 1 ? mesh.refusal : null
+  const refusal = counts.alive <= 1 ? (oldPeers.problem ?? mesh.refusal) : null
   return {
     ...memberViews.self(),
     nameConflict: names.isContested(options.name),
@@ -102,9 +96,6 @@ export function nodeStatus(
     http: httpUrl,
     isHttpOpen: isHttpOpen(),
     postgres,
-    ignoredRoles: postgresClients.roles.ignored.filter(
-      ({ database }) => !serverLinks.targets.hasServerRoles(database),
-    ),
     alerts: firingAlerts(alerts()),
     listen: {
       tcpMultiaddrs: mesh.multiaddrs(),

@@ -103,7 +103,10 @@ export class Attempt {
   get isFresh(): boolean {
     if (this.#checked !== null) return true
     const isDataless = this.#asked === 'server' || this.#asked === 'any-copy'
-    const isExcused = isDataless || (this.#isWarm && this.#onlySteps(this.request))
+    // Without a primary, a block could not leave a replica that lacks commits.
+    const { outage } = this.#exchange.routes.owner.reads
+    const mayLookLater = this.#isWarm && !outage.isUnreached
+    const isExcused = isDataless || (mayLookLater && this.#onlySteps(this.request))
     return isExcused && this.permit !== null
   }
 
@@ -145,7 +148,7 @@ export class Attempt {
     const { backend, translator, current } = exchange
     if (!this.#isWarm || exchange.isBusy() || translator.setUpError !== null) return false
     if (exchange.delivery.block !== null || current.transaction.keptTime !== null) return false
-    if (this.#isInDoubt || exchange.routes.consistency.hasComeBack) return false
+    if (this.#isInDoubt) return false
     if (backend.isPinned && this.#refusalToStay !== null) return false
     return !this.#mustAskIsolation && !this.#mustAwaitReset && this.#codeQuestion === null
   }
@@ -405,7 +408,6 @@ export class Attempt {
     if (translator.setUpError !== null) return this.#handleSetUpError(translator.setUpError)
     if (!routes.hasGreeted) return true
     if (this.#isInDoubt) await this.#judgePositions()
-    await routes.consistency.beforePrimary()
     if (translator.isIdle && !delivery.isBlockMoving) exchange.reportSettings()
     if (delivery.doubt !== null && !backend.isOnStandby) throw new ServerRefusal(delivery.doubt)
     if (this.#mustAskIsolation && !(await this.#checkIsolation())) return false

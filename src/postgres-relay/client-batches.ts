@@ -35,6 +35,14 @@ export function firstBatch(messages: Buffer, isEnd = endsBatch): Buffer {
   return messages
 }
 
+/** Returns the last `count` batches of messages that end with a batch. */
+export function lastBatches(messages: Buffer, count: number): Buffer {
+  const starts = [0]
+  for (let at = 0; at < messages.length; at = messageEnd(messages, at))
+    if (endsBatch(messages[at])) starts.push(messageEnd(messages, at))
+  return messages.subarray(starts.at(-1 - count))
+}
+
 function upTo(messages: Buffer, end: number): Buffer {
   return end === messages.length ? messages : messages.subarray(0, end)
 }

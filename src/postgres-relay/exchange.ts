@@ -15,6 +15,8 @@ import { LONG_READ_BYTES } from '../engines/postgres/shape-records.ts'
 import { POSITION_VALUE_QUERY } from '../engines/postgres/server-positions.ts'
 import type { ClientOutput } from '../postgres-protocol/session.ts'
 import { UNEXPECTED } from '../postgres-protocol/unexpected.ts'
+import { endsWithReady } from '../postgres-protocol/wire/message-fields.ts'
+import { BackendMessage } from '../postgres-protocol/wire/message-types.ts'
 import { ServerMessages, type ReportFields } from '../postgres-protocol/wire/server-messages.ts'
 import { Backend } from './backend.ts'
 import type { LostBatches } from './translation/batches.ts'
@@ -27,6 +29,7 @@ import { mayLeaveRows, type PortalRest, unnamedPortalUses } from './blocks/unnam
 import {
   endsBatchOrCopy,
   firstBatch,
+  lastTypeIn,
   opensPortal,
   portalSteps,
   TERMINATE,
@@ -418,10 +421,14 @@ export class Exchange implements LinkReceiver {
   #pass(chunk: Buffer): void {
     if (chunk.length === 0) return
     const { translator } = this
+    const { isWithinMessage } = translator
     const messages = translator.toClient(chunk)
     if (messages.length > 0) {
       this.sent.isAnswered = true
-      if (this.rescue !== null) this.rescue.sinceMs = null
+      const mayGoOn = this.runs.unanswered > 0 && !isWithinMessage && this.routes.hasOtherCopies
+      const isBetweenBatches =
+        mayGoOn && endsWithReady(messages) && lastTypeIn(messages) === BackendMessage.ready
+      this.rescue?.handlePassed(isBetweenBatches ? this.clock.nowMs() : null)
       if (!this.tell(messages)) this.backend.link?.pause()
     }
     if (this.#warning !== null) this.warn(this.#warning)

@@ -4,7 +4,8 @@
  *
  * A standby cannot write, so its read is simply abandoned. At the primary any statement might
  * write, so a read leaves only once the server has failed it, and so has undone it. To that end an
- * overdue read is cancelled first, and the server's answer is held back meanwhile.
+ * overdue read is cancelled first, and the server's answer is held back meanwhile. A pipeline of
+ * reads is cancelled batch by batch, and its unanswered batches leave together.
  */
 import { background } from '../base/background.ts'
 import type { Database } from '../databases/database.ts'
@@ -17,9 +18,10 @@ import { NO_BYTES } from './client-batches.ts'
 import type { RescuedSession } from './rescued-session.ts'
 import type { Request } from './request.ts'
 import type { Routes } from './routing/routes.ts'
-import { endOfAnswer } from './failures/replica-answer.ts'
+import { readAnswer } from './failures/replica-answer.ts'
 
-const CANCELLED = '57014'
+/** The SQLSTATEs of a cancel or `statement_timeout`, and of `lock_timeout`. */
+const INTERRUPTED: ReadonlySet<unknown> = new Set(['57014', '55P03'])
 /** A cancel arrives long before the primary has sent this much. */
 const HELD_BYTES_MAX = 16 << 20
 
@@ -33,7 +35,11 @@ export class ReadRescue implements WaitingRead {
   held: Buffer | null = null
   /** Set once the node has cancelled the read at the primary. */
   #cancelledFor: Departure | null = null
+  /** The number of batches that had ended at the node's last cancel. */
+  #cancelledAfter = 0
   #request: Request | null = null
+  /** Whether the client has the whole answers to some batches, and nothing of the others. */
+  #isBetweenBatches = false
   #sentMs = 0
   /** The file of PostgreSQL's source code that has raised the request's error. */
   #errorSource: string | undefined
@@ -58,16 +64,12 @@ export class ReadRescue implements WaitingRead {
 
   /** Parsing a statement waits for its tables' locks too, so a request that runs none counts. */
   texts(): readonly string[] | null {
-    const request = this.#request
+    const request = this.#isBetweenBatches ? this.#session.restOfPipeline() : this.#request
     const { run = null, named = null } = request?.texts ?? {}
     const reads = (run?.length === 0 ? named : run)?.filter(
       (sql) => request?.kindsOf([sql])?.some(({ effect }) => effect === 'read') !== false,
     )
     return reads?.length ? reads : null
-  }
-
-  codeMaps(): ReturnType<WaitingRead['codeMaps']> {
-    return [this.#routes.statements.codeMap]
   }
 
   question(): RouteQuestion {
@@ -78,7 +80,15 @@ export class ReadRescue implements WaitingRead {
     this.sinceMs = this.#sentMs = nowMs
     this.#request = request
     this.#errorSource = undefined
+    this.#isBetweenBatches = false
     if (!this.isWatched) this.#rescues.watch(this)
+  }
+
+  /** The client has got bytes. `sinceMs` is null unless they end a batch that others follow. */
+  handlePassed(sinceMs: number | null): void {
+    this.sinceMs = sinceMs
+    this.#isBetweenBatches = sinceMs !== null
+    if (this.#isBetweenBatches && !this.isWatched) this.#rescues.watch(this)
   }
 
   /** The server has answered everything. `code` is the SQLSTATE of its error. */
@@ -89,8 +99,18 @@ export class ReadRescue implements WaitingRead {
       this.#rescues.handleStuck(this, fault)
     else if (code === null && left.length > 0)
       this.#rescues.handleAnswered(this, clock.nowMs() - this.#sentMs)
+    else if (INTERRUPTED.has(code) && this.#request !== null && left.length === 0)
+      background(this.#reportTimeout(clock.nowMs() - this.#sentMs), this.#session.fail)
     left.length = 0
     this.sinceMs = this.#request = null
+  }
+
+  /** Only reads that any copy could run count. Others may have waited for the lock on a row. */
+  async #reportTimeout(durationMs: number): Promise<void> {
+    const [{ owner, peerId }, texts] = [this, this.#session.uncancelledTexts()]
+    const kinds = await this.#routes.statements.find(texts)
+    if (kinds?.every(({ effect, server }) => effect === 'read' && server === 'any') === true)
+      this.#rescues.handleTimedOut({ owner, peerId, left: [], texts: () => texts }, durationMs)
   }
 
   /** The session has no connection any more. */
@@ -100,6 +120,8 @@ export class ReadRescue implements WaitingRead {
 
   onOverdue(departure: Departure): void {
     const session = this.#session
+    if (this.#isBetweenBatches) this.#request = session.forgetAnswered()
+    this.#isBetweenBatches = false
     const request = session.unanswered()
     if (request === null || this.held !== null) return
     if (session.isReadAtReplica()) {
@@ -111,6 +133,7 @@ export class ReadRescue implements WaitingRead {
       if (!isRead) return this.#rescues.handleStuck(this, departure)
       this.held = NO_BYTES
       this.#cancelledFor = departure
+      this.#cancelledAfter = 0
       session.cancel()
     }
     background(session.isReadAtPrimary('waiting').then(cancel), session.fail)
@@ -134,8 +157,8 @@ export class ReadRescue implements WaitingRead {
       if (this.#cancelledFor !== null) this.#awaitCancel(this.held, this.#cancelledFor)
       return true
     }
-    const error = endOfAnswer(chunk)
-    if (typeof error === 'boolean') return false
+    const [error] = readAnswer(chunk, 1).errors
+    if (error === undefined) return false
     this.#errorSource = error['F']
     const fault = this.#faultOf(error['C'])
     if (fault === null || !this.#rescues.mayLeaveAfter(this, fault)) return false
@@ -143,21 +166,33 @@ export class ReadRescue implements WaitingRead {
     const request = this.#request
     const decide = (isRead: boolean): void => {
       if (this.held === null || this.#request !== request) return
-      if (!isRead || !this.#leave(fault, error)) this.#release()
+      if (!isRead || !this.#leave(fault, error)) this.#release(this.held, false)
     }
     background(this.#session.isReadAtPrimary('failed').then(decide), this.#session.fail)
     return true
   }
 
   #awaitCancel(held: Buffer, departure: Departure): void {
-    const end = endOfAnswer(held)
-    if (end === false && held.length < HELD_BYTES_MAX) return
-    const isCancelled = typeof end !== 'boolean' && end['C'] === CANCELLED
-    if (!isCancelled || !this.#leave(departure, end)) this.#release()
+    const [session, request] = [this.#session, this.#request]
+    const { errors, batches } = readAnswer(held, Infinity)
+    const isWhole = batches >= session.unansweredBatches()
+    if (!isWhole && held.length < HELD_BYTES_MAX) {
+      if (batches > this.#cancelledAfter) session.cancel()
+      this.#cancelledAfter = batches
+      return
+    }
+    const error = errors.find(({ C }) => INTERRUPTED.has(C))
+    if (error === undefined) return this.#release(held, true)
+    this.#cancelledFor = null
+    const leave = (): void => {
+      if (this.held === null || this.#request !== request) return
+      if (!this.#leave(departure, error)) this.#release(isWhole ? held : this.held, true)
+    }
+    if (isWhole) background(session.saveLastval().then(leave), session.fail)
+    else leave()
   }
 
-  #release(): void {
-    const [held, isSpent] = [this.held as Buffer, this.#cancelledFor !== null]
+  #release(held: Buffer, isSpent: boolean): void {
     this.held = this.#cancelledFor = null
     this.#session.pass(held, isSpent)
   }
@@ -169,7 +204,7 @@ export class ReadRescue implements WaitingRead {
   }
 
   #faultOf(sqlState: string | undefined): Departure | null {
-    const code = faultOfSqlState(sqlState)
+    const code = faultOfSqlState(sqlState, this.#errorSource)
     return code && faultAt(this.peerId, code, sqlState)
   }
 }

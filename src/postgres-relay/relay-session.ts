@@ -71,6 +71,7 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
   /** Set while the login waits for a connection, as a request without messages. */
   #login: PromiseWithResolvers<void> | null = null
   #whenIdle: (() => void) | null = null
+  #hasRoleSettings = false
 
   /** @throws SettingError */
   constructor(deps: RelayDeps) {
@@ -337,7 +338,22 @@ export class RelaySession implements ClientSession, RelayedSession, ExchangeOwne
     attempt.request = await signal(attempt.request, this.#exchange, this.#deps)
   }
 
+  /** Takes the role's `reedbase.…` settings from the first connection. Says whether it has any. */
+  #takeRoleSettings(): boolean {
+    this.#hasRoleSettings = true
+    const settings = this.#exchange.backend.link?.state.meshSettings ?? null
+    if (settings === null) return false
+    for (const warning of this.#reader.setDefaults(settings))
+      this.#deps.output.write(new ServerMessages().notice(warning).take())
+    return true
+  }
+
   #send({ request, permit }: Attempt): void {
+    // After a login without a connection, the first request was read without those settings.
+    if (!this.#hasRoleSettings && this.#takeRoleSettings() && this.#login === null) {
+      this.#isInterrupted = true
+      return
+    }
     if (this.#login !== null) {
       this.#login.resolve()
       this.#login = this.#attempt = null

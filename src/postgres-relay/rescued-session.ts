@@ -1,13 +1,19 @@
-/** What read-rescue.ts may ask of a session, and do to it. */
+/** The questions and actions by which read-rescue.ts moves a read of a session. */
 import { background } from '../base/background.ts'
+import type { Clock } from '../base/time/clock.ts'
+import { codeOf } from '../engines/postgres/error-fields.ts'
+import { queryOn } from '../engines/postgres/links/link-query.ts'
 import type { ReportFields } from '../postgres-protocol/wire/server-messages.ts'
 import { Effect } from '../engines/postgres/statements/code-map.ts'
 import type { Backend } from './backend.ts'
+import { lastBatches } from './client-batches.ts'
 import { QUERY_CANCELLED } from './failures/cancelled-batch.ts'
 import type { SentMessages } from './failures/sent-messages.ts'
 import { fitsAnyCopy, type Situation } from './need.ts'
 import type { Request } from './request.ts'
 import type { Routes } from './routing/routes.ts'
+import { BARE_LASTVAL_QUERY, NO_LASTVAL, UNREADABLE_VALUE } from './state/last-value.ts'
+import type { StatementRuns } from './statement-runs.ts'
 import type { Translator } from './translation/translator.ts'
 
 /**
@@ -15,8 +21,8 @@ import type { Translator } from './translation/translator.ts'
  * A rescue closes the connection without asking what the session has left there.
  */
 const KEPT_BY = {
-  /** Stored code may catch the cancel and answer otherwise, and `lastval()` would be lost. */
-  waiting: Effect.runs | Effect.usesSequence,
+  /** Stored code may catch the cancel and answer otherwise. */
+  waiting: Effect.runs,
   /** The client would get an error, which is worse than the loss of `lastval()`. */
   failed: Effect.leavesState | Effect.writes,
 } as const
@@ -26,6 +32,8 @@ interface Exchanging extends Situation {
   readonly backend: Backend
   readonly translator: Translator
   readonly sent: SentMessages
+  readonly runs: StatementRuns
+  readonly clock: Clock
   abandon(): void
 }
 
@@ -44,10 +52,19 @@ export interface RescuedSession {
   readonly routes: Routes
   /** Returns the request that the server has, if the client has seen nothing of its answer. */
   unanswered(): Request | null
+  /** Returns a pipeline's unanswered batches; null if the others may have left state behind. */
+  restOfPipeline(): Request | null
+  /** Makes those batches the request that the server has, and returns them. */
+  forgetAnswered(): Request | null
   /** Whether that request is at a replica, and any other copy may run it. */
   isReadAtReplica(): boolean
-  /** Whether that request is a lone read, which could leave the primary after an error. */
+  /** Whether that request only reads, and could leave the primary after an error. */
   isReadAtPrimary(stage: keyof typeof KEPT_BY): Promise<boolean>
+  /** Returns the SQL that the server has got to run; null if the client has cancelled it. */
+  uncancelledTexts(): readonly string[] | null
+  unansweredBatches(): number
+  /** Asks the primary for `lastval()`, if it may have changed. The server must be quiet. */
+  saveLastval(): Promise<void>
   /** Returns whether the session has left its connection. `error` is the server's. */
   leave(error?: ReportFields): boolean
   cancel(): void
@@ -65,15 +82,31 @@ export function rescuedSession(
   fail: () => void,
 ): RescuedSession {
   const { backend, translator, sent, routes } = exchange
-  const isKeptAt = (stage: keyof typeof KEPT_BY): boolean =>
-    translator.mayHave(KEPT_BY[stage], routes.statements.codeMap)
+  const mayHave = (effects: number): boolean =>
+    translator.mayHave(effects, routes.statements.codeMap)
   // Otherwise the closed connection would cast doubt on the `lastval()` that the session has saved.
   const keepLastval = (): void => {
-    if (!backend.isOnReplica && !isKeptAt('waiting')) translator.handleTraceless()
+    if (!backend.isOnReplica && !mayHave(Effect.runs | Effect.usesSequence))
+      translator.handleTraceless()
+  }
+  const restOfPipeline = (): Request | null => {
+    const { request } = sent
+    if (!request?.texts.run || request.terms.settings || request.terms.standIns?.length) return null
+    const isOpen = translator.isInTransaction || translator.isBatchOpen || translator.isHolding
+    if (isOpen || !translator.isAtRest || backend.isOnReplica || mayHave(Effect.runs)) return null
+    return request.withMessages(lastBatches(request.messages, exchange.runs.unanswered))
   }
   return {
     routes,
     fail,
+    restOfPipeline,
+    forgetAnswered: () => {
+      const rest = sent.isCancelled ? null : restOfPipeline()
+      if (rest === null) return null
+      sent.clear()
+      sent.add(rest, false)
+      return rest
+    },
     unanswered: () => {
       if (owner.isPassing) owner.leavePlainWay()
       return sent.isEmpty || sent.isAnswered || owner.isClosed ? null : sent.request
@@ -81,13 +114,28 @@ export function rescuedSession(
     isReadAtReplica: () => backend.isOnReplica && backend.need === 'read',
     isReadAtPrimary: async (stage) => {
       const { request } = sent
-      const [sql, ...others] = request?.texts.run ?? []
-      if (request === null || sql === undefined || others.length > 0) return false
-      const kinds = await routes.statements.find([sql])
-      const isLone = sent.request === request && request.firstBatch === request
-      const isWhole = isLone && !translator.isBatchOpen && !backend.isShared && !backend.isOnReplica
-      const isRead = isWhole && fitsAnyCopy(sql, request.messages, kinds, exchange)
-      return isRead && !isKeptAt(stage) && owner.couldLeaveAfter(QUERY_CANCELLED)
+      const texts = request?.texts.run ?? []
+      if (request === null || texts.length === 0) return false
+      for (const sql of new Set(texts)) {
+        const kinds = await routes.statements.find([sql])
+        if (!fitsAnyCopy(sql, request.messages, kinds, exchange)) return false
+      }
+      const isWhole = sent.request === request && !translator.isBatchOpen && !translator.isHolding
+      if (!isWhole || backend.isShared || backend.isOnReplica) return false
+      // Some reads of a pipeline may succeed, and then run again. So they must run no stored code.
+      const isLone = texts.length === 1 && request.firstBatch === request
+      const keptBy = KEPT_BY[stage] | (isLone ? 0 : Effect.runs)
+      return !mayHave(keptBy) && owner.couldLeaveAfter(QUERY_CANCELLED)
+    },
+    uncancelledTexts: () => (sent.isCancelled ? null : (sent.request?.texts.run ?? null)),
+    unansweredBatches: () => translator.unanswered,
+    saveLastval: async () => {
+      const { link } = backend
+      if (link === null || !mayHave(Effect.usesSequence)) return
+      const value = await queryOn(link, BARE_LASTVAL_QUERY, exchange.clock).catch(
+        (error: unknown) => (codeOf(error) === NO_LASTVAL ? null : UNREADABLE_VALUE),
+      )
+      if (backend.link === link) translator.handleTraceless(value)
     },
     leave: (report) => {
       keepLastval()

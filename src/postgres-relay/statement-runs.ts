@@ -72,6 +72,11 @@ export class StatementRuns {
     this.#deps = deps
   }
 
+  /** The number of the client's batches that the server has yet to answer. */
+  get unanswered(): number {
+    return this.#sent - this.#ended
+  }
+
   /** Counts the session as busy. A read that waits for a position does so at a full pool. */
   setWaiting(isWaiting: boolean): void {
     if (isWaiting) this.#deps?.observer.handleBusy()

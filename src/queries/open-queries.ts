@@ -5,6 +5,7 @@
 import { background } from '../base/background.ts'
 import { openPlane, type Closers, type Stoppable } from '../base/closers.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
+import { pause } from '../base/time/clock.ts'
 import { withDeadline } from '../base/time/with-deadline.ts'
 import type { Tracing } from '../base/tracing.ts'
 import type { Engines } from '../databases/local/open-engines.ts'
@@ -48,6 +49,7 @@ import type { PausesPlane } from '../databases/pauses/open-pauses.ts'
 import { withPauses } from './paused-queries.ts'
 
 const REPLACED_PING_MS = 250
+const LOSS_REPORT_MS = 1_000
 
 export interface QueriesDeps extends Omit<RoutingDeps, 'options' | 'memberViews'> {
   readonly options: QueriesOptions &
@@ -294,8 +296,7 @@ function openPlacement(
   })
   const balance = openBalance(deps)
   const local = localDeps(deps)
-  const { retryBudget } = local
-  const waits = new Waits({ databases, retryBudget, clock })
+  const waits = new Waits(clock)
   const { readShares } = deps.routing
   const listed = new ListedQueries({
     ...local,
@@ -310,6 +311,7 @@ function openPlacement(
     readTimes: deps.routing.readTimes,
     databases,
     waits,
+    log: deps.log,
     ...peerDeps(deps, listed),
     ...local,
     classifyUnserved: unserved.classify,
@@ -449,7 +451,14 @@ function peerDeps(
     latencyTo: (peerId) =>
       databases.listedAt(peerId)?.engine.roundTripMs ?? health.latencyTo(peerId),
     smoothedRttTo: (peerId) => health.smoothedRttTo(peerId),
-    ping: (peerId) => databases.listedAt(peerId)?.ping() ?? membership.mesh.ping(peerId),
+    // A server that has just gone fails its queries by itself, and they tell whether it crashed.
+    ping: (peerId) =>
+      databases
+        .listedAt(peerId)
+        ?.ping()
+        .catch((error: unknown) =>
+          pause(clock, LOSS_REPORT_MS).then(() => Promise.reject(error)),
+        ) ?? membership.mesh.ping(peerId),
     receivedBytes: (peerId) => membership.mesh.receivedBytes(peerId),
     unansweredBytes: (peerId) => connections.unansweredBytes(peerId),
     routeTo: (peerId) => twoHop.routeTo(peerId),

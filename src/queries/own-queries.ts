@@ -132,13 +132,8 @@ export class OwnQueries {
     if (sessions !== undefined) await waitAtMost(clock, boundMs, sessions)
     this.#servesSessions = false
     if (this.#running.size > 0) {
-      await new Promise<void>((resolve) => {
-        const timer = clock.setTimer(Math.max(0, untilMs - clock.nowMs()), resolve)
-        this.#onIdle = () => {
-          timer.cancel()
-          resolve()
-        }
-      })
+      const idle = new Promise<void>((resolve) => (this.#onIdle = resolve))
+      await waitAtMost(clock, Math.max(0, untilMs - clock.nowMs()), idle)
     }
     const running = [...this.#running]
     for (const query of running)

@@ -5,7 +5,8 @@
  */
 import { acceptsReplica } from '../engines/postgres/statements/unreplicated.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
-import { shownLevel } from '../databases/copies/read-positions.ts'
+import { refuseForgedMark } from '../sql/hidden-schemas.ts'
+import { shownLevel } from '../base/core/consistency.ts'
 import type { EngineUses } from '../databases/local/uses.ts'
 import { faultOf } from '../engines/copy-faults.ts'
 import { misjudgedReadError } from '../engines/engine-errors.ts'
@@ -39,7 +40,7 @@ import type { PlacedRequest, PlacementDeps } from './placement/types.ts'
 import { maySpread, type HotspotDriver } from './routing/hotspots.ts'
 import { explainRoute } from './routing/route-explainer.ts'
 import type { ExplainView } from './routing/views.ts'
-import { refuseDoubts, withStrictTables } from './strict.ts'
+import { refuseDoubts } from './strict.ts'
 import type { AcrossDatabases } from './transactions/across-databases.ts'
 import type { TransactionOptions } from './transactions/core/transaction-table.ts'
 import { Transactions } from './transactions/transactions.ts'
@@ -176,6 +177,7 @@ export class QueryService {
     const asked = rights?.writes === false ? { ...sent, isReadOnly: true } : sent
     if (rights !== null) checkDatabase(rights, database)
     if (transaction !== undefined) checkScope(transaction, asked, remote)
+    if (visited.length === 0 && sent.isTranslated !== true) refuseForgedMark(sql)
     const deadlineMs = this.#deps.clock.nowMs() + asked.timeoutMs
     const relay = relayDecision(asked, this.#deps.self.peerId, this.#deps.isReachable)
     if (relay.kind === 'refuse')
@@ -206,7 +208,7 @@ export class QueryService {
       return await (this.across?.step(request, transaction, { remote, signal }) ??
         this.handleStep(request, transaction, { remote, signal }))
     const engine = this.#engineOf(database)
-    const hints = withStrictTables(readHints(sql, request.hints), engine)
+    const hints = readHints(sql, request.hints)
     // Do not trust the sender's claim that a query reads or writes: the local engine decides.
     const found = await this.#classify(engine, request, signal)
     // Refuse a write that a peer sent as a read, because the peer may retry a read elsewhere, which
@@ -234,6 +236,7 @@ export class QueryService {
     // Identify the client only for direct clients: a peer's stream mixes the queries of many
     // clients.
     const client = isEntry ? context.session : undefined
+    let ranAs = access
     const placed: PlacedRequest = {
       request: { ...request, access, priority, ...(access === 'unknown' && { onWrite }) },
       hints,
@@ -245,23 +248,16 @@ export class QueryService {
       watch,
       runHere: (covered, route, until, position) =>
         this.#runHere(covered, { placed, rights, client, signal: until }, route, position),
+      correct: async (failed, error, mayHaveRun) => {
+        const corrected = await this.#correctedAccess(error, request, failed.access, mayHaveRun)
+        if (corrected === null) return null
+        if (rights !== null) checkAccess(rights, corrected)
+        if (corrected === 'write') context.beginWrite?.()
+        return { ...failed, access: (ranAs = corrected) }
+      },
     }
-    let response: QueryResponse
-    let ranAs = access
     if (mayCommit(placed.request)) context.beginWrite?.()
-    try {
-      response = await this.#placement.place(placed)
-    } catch (error) {
-      const corrected = await this.#correctedAccess(error, request, access)
-      if (corrected === null) throw error
-      if (rights !== null) checkAccess(rights, corrected)
-      ranAs = corrected
-      if (corrected === 'write') context.beginWrite?.()
-      response = await this.#placement.place({
-        ...placed,
-        request: { ...placed.request, access: corrected },
-      })
-    }
+    const response = await this.#placement.place(placed)
     // In strict mode, turn data-file warnings into an error, but only for a read. A write has
     // already taken effect, and a statement of unknown kind was checked by the peer that ran it.
     if (response.warnings !== undefined && ranAs === 'read')
@@ -297,15 +293,13 @@ export class QueryService {
     context: Pick<QueryContext, 'remote' | 'signal'>,
   ): Promise<QueryResponse> {
     const engine = this.#engineOf(request.database)
-    const hints =
-      transaction.step === 'begin' ? withStrictTables(request.hints, engine) : request.hints
     const response = await this.#transactions.handle(
-      { ...request, hints, transaction },
+      { ...request, transaction },
       transaction,
       context,
     )
     if (response.warnings !== undefined)
-      await refuseDoubts(response, readHints(request.sql, hints), engine)
+      await refuseDoubts(response, readHints(request.sql, request.hints), engine)
     return response
   }
 
@@ -314,11 +308,11 @@ export class QueryService {
    * it should be retried as such, and null if it must not be retried.
    */
   async #correctedAccess(
-    error: unknown,
+    error: MeshError,
     request: QueryRequest,
     access: QueryRequest['access'],
+    mayHaveRun: boolean,
   ): Promise<'read' | 'write' | null> {
-    if (!(error instanceof MeshError)) return null
     const isEntry = request.visited.length === 0
     // This node could not classify the statement, and a replica refused it as a write. Retry it on
     // the primary.
@@ -330,13 +324,12 @@ export class QueryService {
       access !== 'write' &&
       error.details['writes'] === true &&
       (isEntry || request.access === 'write')
-    if (isRefusedWrite || isMisjudgedRead) return 'write'
-    // A query that arrived before this node knew any copy could not be classified, so it was
-    // treated as a write when its connection broke. Classify it now: a read may be retried.
-    if (!isEntry || access !== 'unknown' || error.code !== 'ERR_QUERY_AMBIGUOUS') return null
-    const { classifyUnserved, retryBudget, clock } = this.#deps
-    const found = await classifyUnserved(request.database, request.sql)
-    return found === 'read' && retryBudget.tryRetry(clock.nowMs()) ? 'read' : null
+    if (!mayHaveRun && (isRefusedWrite || isMisjudgedRead)) return 'write'
+    // A query that arrived before this node knew any copy could not be classified. Now that its
+    // connection has broken, it matters: a read may run again.
+    if (!isEntry || access !== 'unknown' || !mayHaveRun) return null
+    const found = await this.#deps.classifyUnserved(request.database, request.sql)
+    return found === 'read' ? found : null
   }
 
   /**

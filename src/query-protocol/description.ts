@@ -1,7 +1,6 @@
 /**
  * Asks an engine for the parameters and columns of a statement without running it. The request is
- * plain SQL, `PREPARE reedbase_description AS statement`, so that it is routed like any read. Older
- * nodes refuse the keyword, and so never run the statement.
+ * plain SQL, `PREPARE reedbase_description AS statement`, so that it is routed like any read.
  *
  * The result has no rows and two struct columns: the first has a field for each parameter, the
  * second one for each column.
@@ -50,7 +49,7 @@ export function decodeDescription({
   return { parameters: parameters?.children ?? [], columns: columns?.children ?? [] }
 }
 
-/** Whether describing is unsupported: older nodes refuse it, and third-party engines lack it. */
+/** Whether describing is unsupported: PostgreSQL engines refuse it, and custom engines lack it. */
 export function cannotDescribe(error: unknown): boolean {
   if (!(error instanceof MeshError) || error.code !== 'ERR_SQL') return false
   const { kind } = error.details

@@ -11,23 +11,20 @@ const MARK = /\/\*reedbase:(columns|type|exists|view) /
 export const COLUMNS_CHANGED = 'Columns changed'
 
 /**
- * The engine answers with the version of its schema, and that of its rows. Engines before 0.5 run
- * the query as it is. It reads the catalogue so that it is as fresh as a list of tables.
+ * The engine answers with the version of its schema, and that of its rows. The query reads the
+ * catalogue so that it is as fresh as a list of tables.
  */
 export const SCHEMA_VERSION_QUERY =
   "SELECT '' AS schema_version, '' AS data_version FROM duckdb_databases() LIMIT 1"
 
 export interface AssumedColumns {
-  /** The default is `columns`. Engines before 0.5 pass over the others, and 0.5 over `view`. */
+  /** The default is `columns`. */
   readonly kind?: 'columns' | 'type' | 'exists' | 'view'
   /** The name of a table, a view or a type, in SQL. */
   readonly relation: string
   /** The `columnsDigest`. For `exists`, it is `true` or `false`; for `view`, see `viewDigest`. */
   readonly digest: string
-  /**
-   * The `recordDigest` of the table. Absent in the marks of older versions. For `exists`, it is the
-   * `namesDigest` of all objects with the name, of which engines before 0.6 check only a table.
-   */
+  /** The table's `recordDigest`. For `exists`, the `namesDigest` of all objects with the name. */
   readonly record?: string | undefined
   /** The `definitionDigest`. Only writes depend on it, so other copies may differ in it. */
   readonly definition?: string | undefined

@@ -18,12 +18,17 @@ const mayName = new RegExp(
   'i',
 )
 /** DuckDB's functions that show values of a table, whose name they take as a string. */
-const READS_BY_NAME =
+export const READS_BY_NAME =
   /^(?:query_table|histogram(?:_values)?|duckdb_table_sample|pragma_storage_info)$/
-const schemaInString = new RegExp(`(?<=^|\\.)(?:${DECISIONS_SCHEMA}|${TEMPORARY_PATTERN})(?=\\.)`)
+const schemaInString = new RegExp(`(?<=^|\\.)${DECISIONS_SCHEMA}(?=\\.)|${TEMPORARY_PATTERN}`)
 
 export function isTemporarySchema(name: string | undefined): boolean {
   return temporaryName.test(name ?? '')
+}
+
+/** Call it for statements of clients other than the PostgreSQL port. @throws MeshError ERR_SQL */
+export function refuseForgedMark(sql: string): void {
+  if (sql.includes(TEMPORARY_MARK)) refuseHiddenSchemas(sql, () => false)
 }
 
 /**

@@ -11,7 +11,7 @@ export const SERIALIZABLE_MARK = `${START}serializable*/`
 /** The rest of the transaction must see all that is committed now, as after an advisory lock. */
 export const CURRENT_MARK = `${START}current*/`
 
-/** Tells a transaction that its client is at work elsewhere. An older node runs the statement. */
+/** Tells a transaction that its client is at work elsewhere. */
 export const STILL_ACTIVE = `SELECT 1 ${START}active*/`
 
 /** The statement fails instead of waiting for a locked row. */

@@ -3,7 +3,7 @@
  * analysed once. Whoever learns something about a shape keeps it in a `WeakMap`, so that the bound
  * on the shapes holds for all of it.
  */
-import { LruMap } from '../base/core/lru-map.ts'
+import { createCache } from '../base/core/cache.ts'
 import { RecentMap } from '../base/core/recent-map.ts'
 import { dependsOnStringSetting, SqlLexer } from './lexer.ts'
 
@@ -27,14 +27,20 @@ const DECIMAL = /^[\d.]+$/
 /** No syntax needs a longer list of literals. */
 const LISTED_MAX = 4
 const CHARACTERS_MAX = 64 << 10
+const OUTLINE_CHARACTERS_MAX = 1_000
+const VALUES = /'[^']*'|\b\d[\d., ]*/g
 const RECENT_MAX = 16
 /** Up to this length, scanning a text costs no more than searching the recent ones. */
 const SHORT_CHARACTERS_MAX = 128
 
-const shapes = new LruMap<Shape>(4_096, 4 << 20)
+const shapes = createCache<Shape>(4_096, 4 << 20)
 /** Long texts are kept apart, so that a bulk load displaces no other shape. */
-const longShapes = new LruMap<Shape>(64, 8 << 20)
+const longShapes = createCache<Shape>(64, 8 << 20)
 const takesStrings = perShape((text) => TAKES_STRINGS.test(text))
+const outlineOfShape = perShape((text) =>
+  // Copy the slice. Otherwise V8 would keep the whole long text in memory.
+  text.slice(-OUTLINE_CHARACTERS_MAX).toLowerCase().split('').join('').replace(VALUES, '?'),
+)
 /** A statement is looked up several times on its way. Comparing costs less than a hash. */
 const recent = Array.from({ length: RECENT_MAX }, () => ({ sql: '', shape: { text: '' } }))
 /** A short text with parameters usually comes again unchanged. */
@@ -53,6 +59,11 @@ export function shapeOf(sql: string): Shape {
   const shape = compared === 1 && sql.includes('$1') ? scanOnce(sql) : scan(sql)
   recent[(newest = (newest || RECENT_MAX) - 1)] = { sql, shape }
   return shape
+}
+
+/** Returns the key of a statement's times, for any engine: its end, with `?` for each literal. */
+export function outlineOf(sql: string): string {
+  return outlineOfShape(shapeOf(sql))
 }
 
 /** Whether the SQL may have a string such as `'today'`. A name or a comment is no time. */

@@ -9,7 +9,7 @@ export const RECORD_START = '{"postgres":'
 export const TABLE_RECORD_QUERY = `SELECT comment FROM duckdb_tables()
   WHERE database_name = current_database() AND lower(schema_name) = lower($1) AND lower(table_name) = lower($2)`
 
-/** Finds a table's comment and CREATE statement. Engines before 0.5 read all data files for it. */
+/** Finds a table's comment and CREATE statement. */
 export const TABLE_DEFINITION_QUERY = TABLE_RECORD_QUERY.replace('comment', 'comment, sql')
 
 /** Finds a view's CREATE statement by its schema and name. */
@@ -103,6 +103,6 @@ export const KEYS_SCHEMA = 'reedbase_keys'
 
 /**
  * Ends a statement that the PostgreSQL port sends untranslated, so that the engine updates the
- * records for it. The port's other statements include those updates. Older engines ignore the mark.
+ * records for it. The port's other statements include those updates.
  */
 export const UNTRANSLATED_MARK = '\n/*reedbase:untranslated*/'

@@ -16,7 +16,7 @@ export function hasUnicodeSpace(text: string): boolean {
   return UNICODE_SPACE.test(text)
 }
 
-/** Returns the text that DuckDB's parser gets. Positions stay the same. */
+/** Returns the text that DuckDB's parser gets, but with one space for each, so positions stay. */
 export function blankUnicodeSpaces(sql: string): string {
   if (!hasUnicodeSpace(sql)) return sql
   let blanked = ''

@@ -136,7 +136,8 @@ describe('docs/deploy', () => {
 
   it('the sidecar listens where its application connects', async () => {
     const text = await textOf('sidecar.yaml')
-    const { postgres } = optionsOf(text.replace('$(POD_NAME)', 'pod').match(/(?<=- )--\S+/g) ?? [])
+    const filled = text.replace('$(POD_NAME)', 'pod').replace('$(POD_IP)', 'fd00::5')
+    const { postgres } = optionsOf(filled.match(/(?<=- )--\S+/g) ?? [])
     expect(parseAllDocuments(text).flatMap(({ errors }) => errors)).toEqual([])
     expect(text).toContain(`{ name: PGHOST, value: ${postgres.socketDir} }`)
   })

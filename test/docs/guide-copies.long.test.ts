@@ -16,7 +16,8 @@ import { type CommandResult, runRdb, until } from '../support/processes/nodes.ts
 import { collectWarnings, watchLogsIn } from '../support/processes/warnings.ts'
 import { expectOnlyWarnings, OF_A_KILLED_NODE } from '../support/expected-warnings.ts'
 
-expectOnlyWarnings(...OF_A_KILLED_NODE)
+// The follower may see the smaller file before the guide resets it.
+expectOnlyWarnings(...OF_A_KILLED_NODE, /^sales at one was replaced by another file/)
 
 const guide = await readFile(new URL('../../docs/guides/copies.md', import.meta.url), 'utf8')
 const lines = [...guide.matchAll(/^```sh\n(.*?)^```$/gms)].flatMap(([, block = '']) =>

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { LATENCY_OPTIONS } from '../../src/mesh/latency/core/options.ts'
 import { PING_OPTION_SPECS } from '../../src/mesh/latency/options.ts'
 import { LOAD_OPTIONS } from '../../src/mesh/load/core/options.ts'
@@ -65,6 +65,8 @@ let folder: string
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'reedbase-mesh-guide-'))
+  // `rdb restart --node two` must not find the stopped nodes of other test files.
+  vi.stubEnv('XDG_STATE_HOME', join(folder, 'state'))
   const shell = await startAsInReadme(folder, [
     ['drill --end', IDLE],
     ['<checkout>', `'${root}'`],
@@ -113,9 +115,8 @@ describe(page, () => {
     expect(
       await readFile(join(root, 'src/queries/routing/overload-consequence.ts'), 'utf8'),
     ).toContain(`'${alone}'`)
-    expect(await readFile(join(folder, '.reedbase/node.log'), 'utf8')).toContain(
-      'three left the mesh',
-    )
+    const log = await readFile(join(folder, '.reedbase/node.log'), 'utf8')
+    expect(log.match(/three left the mesh/)?.[0]).toBeDefined()
   })
 
   it('its numbers are the defaults', () => {

@@ -4,7 +4,6 @@
  */
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { freePort } from '../support/processes/free-port.ts'
 import { guideBlocks, GuideShell } from '../support/processes/guide-shell.ts'
@@ -172,21 +171,6 @@ describe.skipIf(postgresBin === null)('docs/guides/postgresql.md', () => {
     await until('its load', async () =>
       /77\s?%/.test((await app.rdbHere(['db:nodes', 'users'])).stdout),
     )
-  })
-
-  it('the log and doctor name a role that is ignored without roles=server', async () => {
-    const port = await freePort()
-    const plain = await mesh.start('plain', {
-      args: ['--postgres-listen', `127.0.0.1:${port}`],
-      databaseArgs: ['--db', `users=${server.url('users')}`],
-    })
-    await plain.ready()
-    await until('the port', async () => (await plain.status()).postgres)
-    const client = new pg.Client(`postgres://app@127.0.0.1:${port}/users`)
-    await client.connect()
-    await client.end()
-    expect((await plain.rdb(['doctor'])).stdout).toMatch(/"app"\s+run\s+as\s+"mesh"/)
-    await expect.poll(() => plain.log()).toContain('Add roles=server')
   })
 
   it('the log names the server and no password', async () => {

@@ -73,11 +73,11 @@ describe.skipIf(!isAvailable)('the rules for Prometheus', () => {
     const job = 'reedbase-mesh'
     await expectAlerts(
       [
-        // a: a drill. b: a drill on a busy node. c: busy. d: a drill on a node of version 0.2.
-        ...['a', 'b', 'd'].map((node) => of('drill_active', node, '1x60')),
+        // a: a drill. b: a drill on a busy node. c: busy.
+        ...['a', 'b'].map((node) => of('drill_active', node, '1x60')),
         of('drill_active', 'c', '0x60'),
-        ...['a', 'b', 'c', 'd'].map((node) => of('cpu_ratio', node, '0.95x60')),
-        ...['a', 'b', 'c', 'd'].map((node) => of('memory_ratio', node, '0.97x60')),
+        ...['a', 'b', 'c'].map((node) => of('cpu_ratio', node, '0.95x60')),
+        ...['a', 'b', 'c'].map((node) => of('memory_ratio', node, '0.97x60')),
         of('measured_cpu_ratio', 'a', '0.1x60'),
         of('measured_memory_ratio', 'a', '0.1x60'),
         ...['b', 'c'].map((node) => of('measured_cpu_ratio', node, '0.95x60')),

@@ -77,7 +77,7 @@ it('takes writes again after the primary is killed', async () => {
   const [primary, follower] = await primaryAndFollower()
   await until('the follower to be ready to take over', async () =>
     (await follower.nodes('sales')).nodes.some(({ notes }) =>
-      notes?.includes('The freshest follower would take over now.'),
+      notes?.some((note) => note.includes('would take over now')),
     ),
   )
   primary.child.kill('SIGKILL')

@@ -1,4 +1,4 @@
-/** Runs command lines of released versions through today's parser. */
+/** Runs command lines of the last release through today's parser. */
 import { describe, expect, it } from 'vitest'
 import type { ControlExchange } from './control-session.ts'
 import { FakeProcess } from './internals.ts'
@@ -8,7 +8,7 @@ import {
   recordedFlags,
   recordedJson,
   recordedText,
-  RELEASED_VERSIONS,
+  LAST_RELEASE,
 } from './recordings.ts'
 
 /**
@@ -16,9 +16,9 @@ import {
  */
 const unknownFlag = '--not-an-option'
 
-describe.each(RELEASED_VERSIONS)('commands of %s', (version) => {
-  const flagsOfCommands = recordedFlags(version)
-  const lines = recordedText(version, 'command-lines.txt').trim().split('\n')
+describe(`commands of ${LAST_RELEASE}`, () => {
+  const flagsOfCommands = recordedFlags()
+  const lines = recordedText('command-lines.txt').trim().split('\n')
 
   it.each(lines)('rdb %s is accepted', async (line) => {
     const { code, stderr } = await new FakeProcess().run(...line.split(' '), unknownFlag)
@@ -34,19 +34,19 @@ describe.each(RELEASED_VERSIONS)('commands of %s', (version) => {
     expect(code).toBe(0)
   })
 
-  if (flagsOfCommands['start']?.includes('--help-all'))
-    it('start --help-all describes advanced options too', async () => {
-      const { code, stdout } = await new FakeProcess().run('start', '--help-all')
-      expect(stdout).toContain('--membership-preset')
-      expect(code).toBe(0)
-    })
-
-  const exchanges = recordedJson<readonly ControlExchange[]>(version, 'control.json')
-  it.each(
-    Object.entries(recordedJson<Readonly<Record<string, unknown>>>(version, 'json-output.json')),
-  )('rdb %s --json has every field', async (line, output) => {
-    expect(lostFields(output, await jsonOutput(line, exchanges))).toEqual([])
+  it('start --help-all describes advanced options too', async () => {
+    const { code, stdout } = await new FakeProcess().run('start', '--help-all')
+    expect(stdout).toContain('--membership-preset')
+    expect(code).toBe(0)
   })
+
+  const exchanges = recordedJson<readonly ControlExchange[]>('control.json')
+  it.each(Object.entries(recordedJson<Readonly<Record<string, unknown>>>('json-output.json')))(
+    'rdb %s --json has every field',
+    async (line, output) => {
+      expect(lostFields(output, await jsonOutput(line, exchanges))).toEqual([])
+    },
+  )
 
   it('are all on a recorded command line, with every flag', () => {
     for (const [command, flags] of Object.entries(flagsOfCommands)) {
@@ -59,7 +59,7 @@ describe.each(RELEASED_VERSIONS)('commands of %s', (version) => {
           .flat(),
       )
       expect(
-        flags.filter((flag) => flag !== '--help' && !words.has(flag)),
+        flags.filter((flag) => !words.has(flag)),
         command,
       ).toEqual([])
     }

@@ -1,4 +1,4 @@
-/** Speaks the control protocol with a running node, as the commands of released versions do. */
+/** Speaks the control protocol with a running node, as the commands of the last release do. */
 import { connect } from 'node:net'
 import { createInterface } from 'node:readline'
 import { type NodeProcess, TestMesh, until } from '../support/processes/nodes.ts'

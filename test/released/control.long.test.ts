@@ -1,10 +1,10 @@
 /**
- * Sends a node of today what the commands of released versions send, since both run on one machine
+ * Sends a node of today what the commands of the last release send, since both run on one machine
  * during an upgrade.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type ControlExchange, ControlSession } from './control-session.ts'
-import { lostFields, recordedJson, RELEASED_VERSIONS } from './recordings.ts'
+import { lostFields, recordedJson, LAST_RELEASE } from './recordings.ts'
 
 function errorCode(reply: ControlExchange['reply']): string | null {
   return 'error' in reply ? reply.error.code : null
@@ -15,7 +15,7 @@ function isEmpty(reply: ControlExchange['reply']): boolean {
   return 'result' in reply && ['null', '[]'].includes(JSON.stringify(reply.result))
 }
 
-describe.each(RELEASED_VERSIONS)('the control protocol of %s', (version) => {
+describe(`the control protocol of ${LAST_RELEASE}`, () => {
   let session: ControlSession
   beforeAll(async () => {
     session = await ControlSession.open()
@@ -24,7 +24,7 @@ describe.each(RELEASED_VERSIONS)('the control protocol of %s', (version) => {
     await session.close()
   })
 
-  const exchanges = recordedJson<readonly ControlExchange[]>(version, 'control.json').map(
+  const exchanges = recordedJson<readonly ControlExchange[]>('control.json').map(
     (exchange) => [JSON.stringify(exchange.request), exchange] as const,
   )
 

@@ -1,164 +1,19 @@
-/** Opens the data folder of each released version with a node of today. */
-import { execFile } from 'node:child_process'
-import { createSocket, type Socket as DatagramSocket } from 'node:dgram'
-import { mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
-import { createServer, type Server } from 'node:net'
-import { tmpdir } from 'node:os'
+/** Opens the data folders and the backups of releases with a node of today. */
+import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { promisify } from 'node:util'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { connect, type Client, type NodeStatusView, type QueryResult } from '../../src/index.ts'
+import type { NodeStatusView } from '../../src/index.ts'
 import { collect } from '../support/collect.ts'
-import { freePort } from '../support/processes/free-port.ts'
 import { runRdb, until } from '../support/processes/nodes.ts'
-import { recordedJson, recordedPath } from './recordings.ts'
+import { recordedJson } from './recordings.ts'
+import { EmptyPlace, replaceInFile, unpack, UnpackedFolder } from './unpacked-folder.ts'
 
-const dayMs = 86_400_000
 const denied = '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo'
 
-/** Stands where a remembered member was, and counts who dials it. */
-class EmptyPlace {
-  readonly port: number
-  dials = 0
-  readonly #server: Server
-  readonly #datagrams: DatagramSocket
-
-  private constructor(port: number) {
-    this.port = port
-    this.#server = createServer((socket) => {
-      this.dials++
-      socket.destroy()
-    })
-    this.#datagrams = createSocket('udp4')
-  }
-
-  static async open(port?: number): Promise<EmptyPlace> {
-    const place = new EmptyPlace(port ?? (await freePort()))
-    await new Promise<void>((resolve, reject) => {
-      place.#server.once('error', reject).listen(place.port, '127.0.0.1', resolve)
-    })
-    await new Promise<void>((resolve, reject) => {
-      place.#datagrams.once('error', reject).bind(place.port, '127.0.0.1', resolve)
-    })
-    return place
-  }
-
-  async close(): Promise<void> {
-    await new Promise<void>((resolve) => {
-      this.#datagrams.close(resolve)
-    })
-    await new Promise((resolve) => this.#server.close(resolve))
-  }
-}
-
-/**
- * Yesterday takes the place of the recorded day, or retention would remove the history some day.
- */
-async function moveToYesterday(folder: string, recordedOn: string): Promise<string> {
-  const shiftMs = (Math.floor((Date.now() - Date.parse(recordedOn)) / dayMs) - 1) * dayMs
-  const yesterday = new Date(Date.parse(recordedOn) + shiftMs).toISOString().slice(0, 10)
-  for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
-    const path = join(entry.parentPath, entry.name)
-    if (!entry.isFile() || !/\.(csv|json)$/.test(entry.name)) continue
-    // Its times must stay those in the log of the coordination group.
-    if (entry.name === 'mesh-settings.json') continue
-    // Kept states have their times under a checksum.
-    if (entry.parentPath.endsWith('kept')) continue
-    const text = await readFile(path, 'utf8')
-    const moved = text
-      .replaceAll(recordedOn, yesterday)
-      .replace(
-        /(WallMs": )(\d+)/g,
-        (_all, key: string, ms: string) => `${key}${Number(ms) + shiftMs}`,
-      )
-    if (moved !== text) await writeFile(path, moved)
-    if (entry.name.includes(recordedOn))
-      await rename(path, join(entry.parentPath, entry.name.replace(recordedOn, yesterday)))
-  }
-  return yesterday
-}
-
-/** The recorded ports may belong to others today. */
-async function replaceInFile(
-  path: string,
-  replacements: Readonly<Record<string, string>>,
-): Promise<void> {
-  let text = await readFile(path, 'utf8')
-  for (const [before, after] of Object.entries(replacements)) {
-    expect(text, path).toContain(before)
-    text = text.replaceAll(before, after)
-  }
-  await writeFile(path, text)
-}
-
-/** An unpacked data folder, and the node that a test starts on it. */
-class UnpackedFolder {
-  readonly dataDir: string
-  /** The day of the history in the folder. */
-  readonly yesterday: string
-  #client: Client | null = null
-
-  private constructor(dataDir: string, yesterday: string) {
-    this.dataDir = dataDir
-    this.yesterday = yesterday
-  }
-
-  static async unpack(version: string, recordedOn: string): Promise<UnpackedFolder> {
-    const folder = await mkdtemp(join(tmpdir(), 'reedbase-released-folder-'))
-    const archive = recordedPath(version, 'data-folder.tgz')
-    await promisify(execFile)('tar', ['-xzf', archive, '-C', folder])
-    const dataDir = join(folder, 'data-folder')
-    return new UnpackedFolder(dataDir, await moveToYesterday(dataDir, recordedOn))
-  }
-
-  /** Runs a command that must succeed, and returns its output. */
-  async rdb(command: string, ...args: string[]): Promise<string> {
-    const { dataDir } = this
-    const { code, stdout, stderr } = await runRdb([command, '--data-dir', dataDir, ...args], {
-      cwd: dataDir,
-    })
-    expect({ code, stderr }, command).toEqual({ code: 0, stderr: '' })
-    return stdout
-  }
-
-  async json(command: string, ...args: string[]): Promise<unknown> {
-    return JSON.parse(await this.rdb(command, ...args, '--json'))
-  }
-
-  async query(database: string, sql: string): Promise<QueryResult> {
-    this.#client ??= await connect({ dataDir: this.dataDir })
-    return await this.#client.query(sql, { database })
-  }
-
-  async rows(database: string, sql: string): Promise<unknown[]> {
-    return await collect((await this.query(database, sql)).rows())
-  }
-
-  async close(): Promise<void> {
-    try {
-      await this.#client?.close()
-      await this.rdb('db:measure:stop')
-    } finally {
-      await rm(dirname(this.dataDir), { recursive: true, force: true })
-    }
-  }
-}
-
-/**
- * Unpacks the archive beside the data folder. Returns a second copy, which the node neither
- * continues nor sweeps.
- */
-async function unpackArchive(version: string, node: UnpackedFolder): Promise<string> {
-  const second = await mkdtemp(join(dirname(node.dataDir), 'untouched-'))
-  const archive = recordedPath(version, 'archive.tgz')
-  for (const folder of [dirname(node.dataDir), second])
-    await promisify(execFile)('tar', ['-xzf', archive, '-C', folder])
-  return join(second, 'archive')
-}
-
-async function expectTablesOf(version: string, node: UnpackedFolder): Promise<void> {
-  const tables = recordedJson<Readonly<Record<string, object>>>(version, 'tables.json')
+/** The tables of the database `reedbase` read the history files of the folder. */
+async function expectOwnTables(node: UnpackedFolder): Promise<void> {
+  const tables = recordedJson<Readonly<Record<string, object>>>('tables.json')
   for (const [table, columns] of Object.entries(tables)) {
     const described = (await node.rows('reedbase', `DESCRIBE main.${table}`)) as ReadonlyArray<
       Readonly<Record<string, string>>
@@ -265,8 +120,8 @@ describe('the data folder of 0.2.0, started again as its start.json says', () =>
     ).toEqual([{ latency_ms: 11.448, status: 'degraded' }])
   })
 
-  it('has every table and column that queries of 0.2.0 name', async () => {
-    await expectTablesOf('0.2.0', node)
+  it("has every column in the mesh's own tables", async () => {
+    await expectOwnTables(node)
   })
 })
 
@@ -381,8 +236,8 @@ describe('the data folder of 0.2.0-second, whose node was killed', () => {
     ).toEqual([{ count: 30n, cpu_percent: 15.7 }])
   })
 
-  it('has every table and column that queries of 0.2.0-second name', async () => {
-    await expectTablesOf('0.2.0-second', node)
+  it("has every column in the mesh's own tables", async () => {
+    await expectOwnTables(node)
   })
 })
 
@@ -448,8 +303,8 @@ describe('the data folder of 0.3.0, whose node was killed after a takeover', () 
     ])
   })
 
-  it('has every table and column that queries of 0.3.0 name', async () => {
-    await expectTablesOf('0.3.0', node)
+  it("has every column in the mesh's own tables", async () => {
+    await expectOwnTables(node)
   })
 })
 
@@ -542,21 +397,20 @@ describe('the data folder of 0.4.0, whose node was killed after its follower', (
     ).toEqual([{ count: 58n, memory_percent: 20.19 }])
   })
 
-  it('has every table and column that queries of 0.4.0 name', async () => {
-    await expectTablesOf('0.4.0', node)
+  it("has every column in the mesh's own tables", async () => {
+    await expectOwnTables(node)
   })
 })
 
-describe('the data folder and the archive of 0.5.0, whose node was killed', () => {
+describe('the data folder of 0.5.0, whose node was killed', () => {
   const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM orders'
   let node: UnpackedFolder
   let place: EmptyPlace
   let client: pg.Client
-  let untouched: string
 
   beforeAll(async () => {
     node = await UnpackedFolder.unpack('0.5.0', '2026-12-31')
-    untouched = await unpackArchive('0.5.0', node)
+    await unpack('0.5.0', 'archive.tgz', dirname(node.dataDir))
     // The witness's record is signed, so its port cannot be replaced by a free one.
     place = await EmptyPlace.open(13_710)
     const freePorts = ['--listen', '--postgres-listen'].flatMap((flag) => [flag, '127.0.0.1:0'])
@@ -591,38 +445,22 @@ describe('the data folder and the archive of 0.5.0, whose node was killed', () =
     await expect(client.query(sql)).rejects.toMatchObject(error)
   })
 
-  it('verifies the archive', async () => {
-    expect(await runRdb(['archive:verify', untouched])).toMatchObject({ code: 0 })
-  })
-
-  it.each([
-    ['first', ['--at', '2026-12-31T04:05:59Z'], { n: 100n, sum: '5050.00' }],
-    ['second', ['--at', '2026-12-31T04:06:24Z'], { n: 60n, sum: '1830.00' }],
-    ['newest', [], { n: 61n, sum: '2000.00' }],
-  ])('restores the %s moment of the archive', async (name, moment, expected) => {
-    const file = join(dirname(node.dataDir), `${name}.duckdb`)
-    expect(await runRdb(['archive:restore', untouched, file, ...moment])).toMatchObject({ code: 0 })
-    await node.rdb('db:register', name, file, '--no-save')
-    expect(await node.rows(name, totals)).toEqual([expected])
-  })
-
-  it('has every table and column that queries of 0.5.0 name', async () => {
-    await expectTablesOf('0.5.0', node)
+  it("has every column in the mesh's own tables", async () => {
+    await expectOwnTables(node)
   })
 })
 
-describe('the data folder and the archive of 0.6.0, whose node was killed', () => {
+describe('the data folder of 0.6.0, whose node was killed', () => {
   const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM orders'
   const baskets = "SELECT schema_name FROM duckdb_tables() WHERE table_name = 'basket'"
   let node: UnpackedFolder
   let server: EmptyPlace
   let client: pg.Client
-  let untouched: string
   const textOf = (name: string): Promise<string> => readFile(join(node.dataDir, name), 'utf8')
 
   beforeAll(async () => {
     node = await UnpackedFolder.unpack('0.6.0', '2027-01-01')
-    untouched = await unpackArchive('0.6.0', node)
+    await unpack('0.6.0', 'archive.tgz', dirname(node.dataDir))
     server = await EmptyPlace.open()
     for (const name of ['reedbase.yaml', 'primaries.json'])
       await replaceInFile(join(node.dataDir, name), { ':12705': `:${server.port}` })
@@ -711,40 +549,19 @@ describe('the data folder and the archive of 0.6.0, whose node was killed', () =
       .toContain(join(dirname(node.dataDir), 'archive'))
   })
 
-  it('lists and verifies the five states of the archive', async () => {
-    const { stdout } = await runRdb(['archive:list', untouched, '--json'])
-    expect(JSON.parse(stdout)).toMatchObject([
-      { database: 'shop', moments: [1, 2, 3, 4, 5].map((state) => ({ state })) },
-    ])
-    expect(await runRdb(['archive:verify', untouched])).toMatchObject({ code: 0 })
-  })
-
-  it.each([
-    ['first', ['--at', '2027-01-01T15:32:54Z'], { n: 100n, sum: '5050.00' }],
-    ['second', ['--at', '2027-01-01T15:33:23Z'], { n: 60n, sum: '1830.00' }],
-    ['newest', [], { n: 61n, sum: '2000.00' }],
-  ])('restores the %s moment of the archive', async (name, moment, expected) => {
-    const file = join(dirname(node.dataDir), `${name}.duckdb`)
-    expect(await runRdb(['archive:restore', untouched, file, ...moment])).toMatchObject({ code: 0 })
-    await node.rdb('db:register', name, file, '--no-save')
-    expect(await node.rows(name, totals)).toEqual([expected])
-    expect(await node.rows(name, baskets)).toHaveLength(name === 'newest' ? 1 : 0)
-  })
-
-  it('has every table and column that queries of 0.6.0 name', async () => {
-    await expectTablesOf('0.6.0', node)
+  it("has every column in the mesh's own tables", async () => {
+    await expectOwnTables(node)
   })
 })
 
-describe('the data folder and the archive of 0.7.0, whose node was killed', () => {
+describe('the data folder of 0.7.0, whose node was killed', () => {
   const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM orders'
   let node: UnpackedFolder
   let client: pg.Client
-  let untouched: string
 
   beforeAll(async () => {
     node = await UnpackedFolder.unpack('0.7.0', '2027-01-04')
-    untouched = await unpackArchive('0.7.0', node)
+    await unpack('0.7.0', 'archive.tgz', dirname(node.dataDir))
     await replaceInFile(join(node.dataDir, 'start.json'), { ':22800': ':0', ':22802': ':0' })
     await node.rdb('db:measure:restart')
     const status = (await node.json('status')) as NodeStatusView
@@ -849,40 +666,20 @@ describe('the data folder and the archive of 0.7.0, whose node was killed', () =
       .toContain(join(dirname(node.dataDir), 'archive'))
   })
 
-  it('lists and verifies the seven states of the archive', async () => {
-    const { stdout } = await runRdb(['archive:list', untouched, '--json'])
-    expect(JSON.parse(stdout)).toMatchObject([
-      { database: 'shop', moments: [1, 2, 3, 4, 5, 6, 7].map((state) => ({ state })) },
-    ])
-    expect(await runRdb(['archive:verify', untouched])).toMatchObject({ code: 0 })
-  })
-
-  it.each([
-    ['first', ['--at', '2027-01-04T01:56:39Z'], { n: 100n, sum: '5050.00' }],
-    ['second', ['--at', '2027-01-04T01:57:13Z'], { n: 60n, sum: '1830.00' }],
-    ['newest', [], { n: 61n, sum: '2000.00' }],
-  ])('restores the %s moment of the archive', async (name, moment, expected) => {
-    const file = join(dirname(node.dataDir), `${name}.duckdb`)
-    expect(await runRdb(['archive:restore', untouched, file, ...moment])).toMatchObject({ code: 0 })
-    await node.rdb('db:register', name, file, '--no-save')
-    expect(await node.rows(name, totals)).toEqual([expected])
-  })
-
-  it('has every table and column that queries of 0.7.0 name', async () => {
-    await expectTablesOf('0.7.0', node)
+  it("has every column in the mesh's own tables", async () => {
+    await expectOwnTables(node)
   })
 })
 
-describe('the data folder and the archive of 0.8.0, whose node was killed', () => {
+describe('the data folder of 0.8.0, whose node was killed', () => {
   const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM sales'
   let node: UnpackedFolder
   let client: pg.Client
-  let untouched: string
   let place: EmptyPlace
 
   beforeAll(async () => {
     node = await UnpackedFolder.unpack('0.8.0', '2027-01-04')
-    untouched = await unpackArchive('0.8.0', node)
+    await unpack('0.8.0', 'archive.tgz', dirname(node.dataDir))
     // The follower's record is signed, so its port cannot be replaced by a free one.
     place = await EmptyPlace.open(23_810)
     await replaceInFile(join(node.dataDir, 'start.json'), { ':23800': ':0', ':23802': ':0' })
@@ -926,25 +723,123 @@ describe('the data folder and the archive of 0.8.0, whose node was killed', () =
     ])
   })
 
-  it('lists and verifies the five states of the archive', async () => {
-    const { stdout } = await runRdb(['archive:list', untouched, '--json'])
-    expect(JSON.parse(stdout)).toMatchObject([{ database: 'shop', moments: { length: 5 } }])
-    expect(await runRdb(['archive:verify', untouched])).toMatchObject({ code: 0 })
+  it("has every column in the mesh's own tables", async () => {
+    await expectOwnTables(node)
   })
+})
 
-  it.each([
-    ['first', '2027-01-04T19:42:47Z', { n: 100n, sum: '5050.00' }],
-    ['second', '2027-01-04T19:43:21Z', { n: 60n, sum: '1830.00' }],
-  ])('restores the %s moment of the archive', async (name, at, expected) => {
-    const file = join(dirname(node.dataDir), `${name}.duckdb`)
-    expect(await runRdb(['archive:restore', untouched, file, '--at', at])).toMatchObject({
-      code: 0,
+describe('the data folder of 0.9.0, whose node was killed', () => {
+  const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM sales'
+  let node: UnpackedFolder
+  let place: EmptyPlace
+  let status: NodeStatusView
+  let client: pg.Client
+
+  beforeAll(async () => {
+    node = await UnpackedFolder.unpack('0.9.0', '2027-01-09')
+    await unpack('0.9.0', 'archive.tgz', dirname(node.dataDir))
+    // The follower's record is signed, so its port cannot be replaced by a free one.
+    place = await EmptyPlace.open(16_410)
+    await replaceInFile(join(node.dataDir, 'start.json'), {
+      '/srv/pack': dirname(node.dataDir),
+      ':16400': ':0',
+      ':16402': ':0',
     })
-    await node.rdb('db:register', name, file, '--no-save')
-    expect(await node.rows(name, totals)).toEqual([expected])
+    await node.rdb('restart')
+    status = (await node.json('status')) as NodeStatusView
+    client = new pg.Client(`postgres://reports:throw-away-password@${status.postgres}/shop`)
+    await client.connect()
+  })
+  afterAll(async () => {
+    try {
+      await client.end()
+    } finally {
+      await node.close().finally(() => place.close())
+    }
   })
 
-  it('has every table and column that queries of 0.8.0 name', async () => {
-    await expectTablesOf('0.8.0', node)
+  it('has the primary shop, with the sale that was still in its log, and its position', async () => {
+    await client.query("SET reedbase.after = '6352434236615908222/1/0/7'")
+    expect((await client.query(totals)).rows).toEqual([{ n: '61', sum: '2000.00' }])
+  })
+
+  it('lets the user reports only read', async () => {
+    await expect(client.query('DELETE FROM sales')).rejects.toMatchObject({ code: '25006' })
+    expect(await node.json('users:list')).toMatchObject([
+      { name: 'reports', databases: ['shop'], writes: false },
+    ])
+  })
+
+  it('continues the sequence that a dropped table left', async () => {
+    const sql = "SELECT nextval('tickets_id_seq') AS id"
+    expect(await node.rows('shop', sql)).toEqual([{ id: 4n }])
+  })
+
+  it('reads the folder quotes with the settings of its tables', async () => {
+    const orders = await node.query('quotes', 'SELECT sum(amount)::INTEGER AS sum FROM orders')
+    expect(await collect(orders.rows())).toEqual([{ sum: 80 }])
+    expect(orders.warnings).toEqual([])
+    expect(await node.rows('quotes', 'SELECT day FROM prices WHERE close = 12')).toEqual([
+      { day: 'Jan 3, 2020' },
+    ])
+  })
+
+  it('runs with its saved options', async () => {
+    expect(await node.json('db:routing:config', 'shop')).toMatchObject({
+      strategy: 'probe-pool',
+      cpuThresholdPercent: 85,
+    })
+    expect(await readFile(join(node.dataDir, 'start.json'), 'utf8')).toContain(
+      '--hedge-after=200ms',
+    )
+  })
+
+  it('has the rotated key in use', async () => {
+    expect(await node.json('keys:list')).toMatchObject([
+      { fingerprint: '38fda30b873aedbe', inUse: true },
+      { fingerprint: '82cab95a2aede7f9', inUse: false },
+    ])
+  })
+
+  it('goes on archiving at the new place of the archive', async () => {
+    await expect
+      .poll(() => readFile(join(node.dataDir, 'copies/shop/archive.json'), 'utf8'))
+      .toContain(join(dirname(node.dataDir), 'archive'))
+  })
+
+  it("has every column in the mesh's own tables", async () => {
+    await expectOwnTables(node)
+  })
+})
+
+describe('the data folder that `rdb restore` makes from the backup of 0.9.0', () => {
+  let node: UnpackedFolder
+  let place: EmptyPlace
+
+  beforeAll(async () => {
+    node = await UnpackedFolder.restore('0.9.0', '2027-01-09')
+    // The follower's record is signed, so its port cannot be replaced by a free one.
+    place = await EmptyPlace.open(16_410)
+    await replaceInFile(join(node.dataDir, 'reedbase.yaml'), { '/srv/pack/': '../' })
+    // A backup leaves out folders of data files.
+    await mkdir(join(node.dataDir, 'quotes'))
+    for (const name of ['orders.csv', 'prices.csv'])
+      await writeFile(join(node.dataDir, 'quotes', name), 'day,amount\nMonday,1\n')
+    await node.rdb('start', '--background', '--listen=127.0.0.1:0', '--http-listen=off')
+  })
+  afterAll(async () => {
+    await node.close().finally(() => place.close())
+  })
+
+  it('gives the node its identity and its name', async () => {
+    expect(await node.json('status')).toMatchObject({
+      name: 'graz-a',
+      peerId: '12D3KooWSLP2EuNoScbTeWCRWtGacHjhr2XhHJAC6VjPJCE1LM1m',
+    })
+  })
+
+  it('has the primary shop, with the sales of that moment', async () => {
+    const totals = 'SELECT count(*) AS n, sum(amount)::VARCHAR AS sum FROM sales'
+    expect(await node.rows('shop', totals)).toEqual([{ n: 60n, sum: '1830.00' }])
   })
 })

@@ -1,6 +1,6 @@
 /**
- * Asks a node of today on every HTTP route of released versions, and checks each answer against the
- * description of that version.
+ * Asks a node of today on every HTTP route of the last release, and checks each answer against the
+ * description of that release.
  */
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { createNode, type OperatedNode } from '../../src/index.ts'
 import { until } from '../support/processes/nodes.ts'
-import { recordedJson, recordedText, RELEASED_VERSIONS } from './recordings.ts'
+import { recordedJson, recordedText, LAST_RELEASE } from './recordings.ts'
 
 const query = {
   database: 'numbers',
@@ -110,13 +110,13 @@ async function ask(method: string, path: string): Promise<Response> {
   })
 }
 
-describe.each(RELEASED_VERSIONS)('HTTP of %s', (version) => {
+describe(`HTTP of ${LAST_RELEASE}`, () => {
   const { paths, components } = withFurtherFields(
-    parse(recordedText(version, 'openapi.yaml')),
+    parse(recordedText('openapi.yaml')),
   ) as Description
   const ajv = new Ajv2020({ strict: false, allErrors: true, validateFormats: false })
   const routes = Object.entries(
-    recordedJson<Readonly<Record<string, readonly string[]>>>(version, 'routes.json'),
+    recordedJson<Readonly<Record<string, readonly string[]>>>('routes.json'),
   ).flatMap(([path, methods]) => methods.map((method) => [method, path] as const))
 
   it.each(routes)('%s %s is answered as described', async (method, path) => {
@@ -139,9 +139,10 @@ describe.each(RELEASED_VERSIONS)('HTTP of %s', (version) => {
 
   it('GET /metrics has every metric, with its labels', async () => {
     const lines = (await (await fetch(at('/metrics'))).text()).split('\n')
-    const metrics = recordedJson<
-      Readonly<Record<string, { readonly type: string; readonly labels: readonly string[] }>>
-    >(version, 'metrics.json')
+    const metrics =
+      recordedJson<
+        Readonly<Record<string, { readonly type: string; readonly labels: readonly string[] }>>
+      >('metrics.json')
     for (const [name, { type, labels }] of Object.entries(metrics)) {
       expect(lines).toContain(`# TYPE ${name} ${type}`)
       for (const line of lines.filter((sample) => sample.startsWith(`${name}{`))) {

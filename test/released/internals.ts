@@ -1,5 +1,4 @@
-/** The only modules inside src and test/unit that the tests of released versions import. */
-import { inflateRawSync } from 'node:zlib'
+/** The only modules inside src and test/unit that the tests of the last release import. */
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import * as commands from '../../src/coordination/wire/commands.ts'
 import * as consensus from '../../src/coordination/wire/frames.ts'
@@ -10,6 +9,7 @@ import { COPIES_PROTOCOL, HANDOVER_PROTOCOL } from '../../src/databases/replicat
 import * as copyChecks from '../../src/databases/replication/watch/wire.ts'
 import * as handover from '../../src/databases/replication/wire/handover.ts'
 import * as copies from '../../src/databases/replication/wire/messages.ts'
+import * as defaults from '../../src/databases/writer/wire/defaults.ts'
 import * as position from '../../src/databases/writer/wire/position.ts'
 import { MeshError } from '../../src/index.ts'
 import * as invitation from '../../src/mesh/membership/joining/wire/invitation.ts'
@@ -17,12 +17,14 @@ import * as keys from '../../src/mesh/membership/keys/wire/keys.ts'
 import * as load from '../../src/mesh/load/wire/load.ts'
 import { PATH_CHECK_REQUESTS } from '../../src/mesh/membership/reachability/wire/path-check.ts'
 import { MemberRecord } from '../../src/mesh/membership/wire/generated/membership.ts'
+import { unpackServers } from '../../src/mesh/membership/wire/packed-servers.ts'
 import * as record from '../../src/mesh/membership/wire/record.ts'
 import * as signatures from '../../src/mesh/membership/wire/signatures.ts'
 import * as sync from '../../src/mesh/membership/wire/sync.ts'
 import * as bodies from '../../src/mesh/messages/wire/bodies.ts'
 import * as messages from '../../src/mesh/messages/wire/codec.ts'
 import * as localMessages from '../../src/mesh/messages/wire/local-frames.ts'
+import { CLAIM_PROTOCOL } from '../../src/mesh/transport/identity/claim.ts'
 import * as settings from '../../src/node/mesh-settings/wire/mesh-settings.ts'
 import * as restartPlan from '../../src/node/restarts/wire/restart-plan.ts'
 import * as restarts from '../../src/node/restarts/wire/restarts.ts'
@@ -71,35 +73,6 @@ const verifier = signatures.createRecordVerifier()
 /** The key of `createTestSigner(1)`. Ed25519 gives the same signature each time. */
 const privateKey = await generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(1))
 
-type Renamed<Value, From, To extends string> = Value extends
-  Uint8Array | string | number | boolean | null | undefined
-  ? Value
-  : Value extends readonly unknown[]
-    ? Value
-    : { [Name in keyof Value as Name extends From ? To : Name]: Renamed<Value[Name], From, To> }
-
-/** Renames a field in an object and in its nested objects. Arrays stay as they are. */
-function renameField<Value, From extends string, To extends string>(
-  value: Value,
-  from: From,
-  to: To,
-): Renamed<Value, From, To> {
-  const isRecord =
-    typeof value === 'object' &&
-    value !== null &&
-    !Array.isArray(value) &&
-    !(value instanceof Uint8Array)
-  const renamed: unknown = isRecord
-    ? Object.fromEntries(
-        Object.entries(value).map(([name, inner]): [string, unknown] => [
-          name === from ? to : name,
-          renameField<unknown, From, To>(inner, from, to),
-        ]),
-      )
-    : value
-  return renamed as Renamed<Value, From, To>
-}
-
 function encodeMessagesFrame(frame: messages.MessagesFrame): Uint8Array {
   switch (frame.kind) {
     case 'message': {
@@ -135,11 +108,24 @@ function copyFrame<Message extends object>(
   )
 }
 
+/** A sender may choose which servers it packs, so this moves each to its database. */
 function inflateRecord(bytes: Uint8Array): Uint8Array {
-  const { packedServers, ...fields } = MemberRecord.decode(bytes)
+  const { packedServers, databases, ...fields } = MemberRecord.decode(bytes)
   if (packedServers === undefined) throw new Error('the record has no packed servers')
-  return Buffer.concat([MemberRecord.encode(fields), inflateRawSync(packedServers)])
+  const unpacked = unpackServers(packedServers, databases.length)
+  if (!unpacked.ok) throw new Error(`the packed servers are refused: ${unpacked.reason}`)
+  return MemberRecord.encode({
+    ...fields,
+    databases: databases.map((database, at) => {
+      const server = unpacked.value[at]
+      return server === undefined ? database : { ...database, server }
+    }),
+  })
 }
+
+/** Flags of `taken` that the last release reads. Today's encoder must add them by itself. */
+const ABILITIES = ['confirmsCancel', 'checksLevel', 'isPooled']
+const PLAIN_TUNNEL_KINDS = ['cancel', 'cancelled', 'notLevel', 'release', 'wanted', 'pin'] as const
 
 type TunnelFrame =
   | { readonly kind: 'take'; readonly take: tunnel.TakeBody | null }
@@ -151,34 +137,45 @@ type TunnelFrame =
       readonly code: MeshError['code']
       readonly message: string
     }
+  | { readonly kind: 'ifLevel'; readonly read: NonNullable<ReturnType<typeof tunnel.readIfLevel>> }
+  | { readonly kind: 'timed data'; readonly tookMs: number; readonly body: Uint8Array }
   | {
-      readonly kind: 'data' | 'cancel' | 'release' | 'wanted' | 'pin'
+      readonly kind: 'data' | (typeof PLAIN_TUNNEL_KINDS)[number]
       readonly body: Uint8Array
     }
 
 function readTunnelControl(number: number, body: Buffer): TunnelFrame | null {
   const { TunnelKind } = tunnel
   if (number === TunnelKind.take) return { kind: 'take', take: tunnel.readTake(body) }
-  if (number === TunnelKind.taken) return { kind: 'taken', taken: tunnel.readTaken(body) }
+  if (number === TunnelKind.taken) {
+    const sent = Object.entries(JSON.parse(text(body)) as object)
+    const abilities = Object.fromEntries(sent.filter(([name]) => ABILITIES.includes(name)))
+    return { kind: 'taken', taken: { ...tunnel.readTaken(body), ...abilities } }
+  }
   if (number === TunnelKind.server) return { kind: 'server', server: tunnel.readServerBody(body) }
   if (number === TunnelKind.failure) {
     const { id, error } = tunnel.readFailure(body)
     return { kind: 'failure', id, code: error.code, message: error.message }
   }
-  const kind = (['cancel', 'release', 'wanted', 'pin'] as const).find(
-    (name) => TunnelKind[name] === number,
-  )
+  if (number === TunnelKind.ifLevel) {
+    const read = tunnel.readIfLevel(body)
+    return read === null ? null : { kind: 'ifLevel', read }
+  }
+  const kind = PLAIN_TUNNEL_KINDS.find((name) => TunnelKind[name] === number)
   return kind === undefined ? null : { kind, body: new Uint8Array(body) }
 }
 
 function decodeTunnelFrame(bytes: Uint8Array): Decoded<TunnelFrame> {
   let frame: TunnelFrame | null = null
+  let tookMs: number | undefined
   new tunnel.TunnelReader().push(bytes, {
-    handleData: (body) => {
-      frame = { kind: 'data', body: new Uint8Array(body) }
+    handleData: (data) => {
+      const body = new Uint8Array(data)
+      frame = tookMs === undefined ? { kind: 'data', body } : { kind: 'timed data', tookMs, body }
     },
     handleControl: (number, body) => {
-      frame = readTunnelControl(number, body)
+      if (number === tunnel.TunnelKind.took) tookMs = tunnel.readTookMs(body)
+      else frame = readTunnelControl(number, body)
     },
   })
   return present<TunnelFrame>(frame)
@@ -189,10 +186,16 @@ function encodeTunnelFrame(frame: TunnelFrame): Uint8Array {
     case 'take':
       if (frame.take === null) throw new Error('the request for a connection is refused')
       return tunnel.takeFrame(frame.take)
-    case 'taken':
-      return tunnel.takenFrame(frame.taken)
+    case 'taken': {
+      const fields = Object.entries(frame.taken).filter(([name]) => !ABILITIES.includes(name))
+      return tunnel.takenFrame(Object.fromEntries(fields) as tunnel.TakenBody)
+    }
     case 'server':
       return tunnel.serverFrame(frame.server)
+    case 'ifLevel':
+      return tunnel.ifLevelFrame(frame.read.messages, frame.read.history)
+    case 'timed data':
+      return tunnel.timedFrames(Buffer.from(frame.body), frame.tookMs)
     case 'failure':
       return tunnel.failureFrame(frame.id, new MeshError(frame.code, frame.message), false)
     default:
@@ -267,6 +270,10 @@ export const CODECS = {
     (bytes) => present({ answer: position.decodeStandbys(text(bytes)) }),
     ({ answer }) => Buffer.from(position.encodeStandbys(answer)),
   ),
+  'server defaults': codec(
+    (bytes) => present(defaults.decodeDefaults(text(bytes))),
+    (values) => Buffer.from(defaults.encodeDefaults(values, Infinity)),
+  ),
   'consensus frame': codec(consensus.decodeConsensusFrame, ({ group, frame }) => {
     if (frame === null) throw new Error('the kind of the frame is unknown')
     return consensus.encodeConsensusFrame(group, frame)
@@ -274,8 +281,8 @@ export const CODECS = {
   'coordination command': codec(commands.decodeCommand, commands.encodeCommand),
   'coordination state': codec(commands.decodeState, commands.encodeState),
   'messages frame': codec(
-    (bytes) => present(renameField(messages.decodeMessagesFrame(bytes), 'queue', 'line')),
-    (frame) => encodeMessagesFrame(renameField(frame, 'line', 'queue')),
+    (bytes) => present(messages.decodeMessagesFrame(bytes)),
+    encodeMessagesFrame,
   ),
   'message body': codec(
     ([form = 0, ...body]) =>
@@ -363,16 +370,15 @@ export const PROTOCOLS: readonly string[] = [
   consensus.CONSENSUS_PROTOCOL,
   messages.MESSAGES_PROTOCOL,
   localMessages.LOCAL_MESSAGES_PROTOCOL,
-  tunnel.TUNNEL_PROTOCOL,
-  tunnel.MULTIPLEXED_TUNNELS_PROTOCOL,
   COPIES_PROTOCOL,
   HANDOVER_PROTOCOL,
   ROUNDS_PROTOCOL,
   locks.LOCKS_PROTOCOL,
   clients.CLIENTS_PROTOCOL,
-  tunnel.MOVABLE_TUNNELS_PROTOCOL,
+  tunnel.TUNNELS_PROTOCOL,
   PATH_CHECK_REQUESTS.id,
   STEERING_REQUESTS.id,
   discovery.DATABASE_TYPE,
   position.POSITION_TYPE,
+  CLAIM_PROTOCOL,
 ]

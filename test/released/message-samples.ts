@@ -87,7 +87,7 @@ const failure = {
 } as const
 const part = {
   run,
-  line: 2,
+  queue: 2,
   sequence: 5,
   kind: 'send',
   type: 'news',
@@ -99,7 +99,7 @@ const part = {
   offset: 0,
   firstSentTo: null,
 } as const
-const id = { run, line: 2, sequence: 5 }
+const id = { run, queue: 2, sequence: 5 }
 
 const database = 'shop'
 const mark = { checkpoints: 5, logBytes: 287 }
@@ -110,6 +110,7 @@ const block = { file: 'shop.duckdb', index: 1 }
 const lock = { key: '42', isShared: false }
 const archiveUrl = 's3://backups/shop'
 const order = { database, by: one.peerId, version: wallMs, leftMs: 60_000 }
+const abilities = { confirmsCancel: true, checksLevel: true, isPooled: true }
 const framed = <const Message>(message: Message): { message: Message; bytes: Uint8Array } => ({
   message,
   bytes: body,
@@ -148,7 +149,7 @@ export const SAMPLES: Samples = {
           name: 'orders',
           role: 'replica',
           engine: 'postgres',
-          server: { ...server, mayCancelReads: true },
+          server: { ...server, mayCancelReads: true, otherSettings: ['TimeZone', 'app.tenant'] },
         },
       ],
       role: 'data',
@@ -274,12 +275,14 @@ export const SAMPLES: Samples = {
   'position question': [
     'committed',
     'shown',
-    'next-transaction',
     `${system}/2/0/16B3748`,
     `commits:${system}/2/0/16B3748:0/16B3000:750`,
     `fate:${system}/2/0/16B3748`,
     'staleness:2000',
     'standbys',
+    'open',
+    'defaults',
+    `defaults-stamp:${wallMs * 1_000}`,
   ].map((about) => ({ database, about })),
   position: [`${system}/2/0/16B3748`],
   'commit question': [
@@ -298,6 +301,12 @@ export const SAMPLES: Samples = {
     { answer: { flushed: 0x1_016b_3748n, confirmed: 0x16b_3000n, isStalled: true } },
     { answer: { flushed: 0x16b_3748n, confirmed: 0x16b_3748n, isStalled: false } },
   ],
+  'server defaults': [
+    new Map([
+      ['TimeZone', 'Europe/Vienna'],
+      ['app.tenant', 'a b&c'],
+    ]),
+  ],
   'consensus frame': everyForm(anyFrame).map((frame) => ({ group: 'ab'.repeat(16), frame })),
   'coordination command': everyForm(anyCommand),
   'coordination state': everyForm(anyState),
@@ -311,14 +320,14 @@ export const SAMPLES: Samples = {
     {
       run,
       kind: 'message',
-      part: { ...part, kind: 'reply', line: 1, type: '', answers: id, failure },
+      part: { ...part, kind: 'reply', queue: 1, type: '', answers: id, failure },
     },
     {
       run,
       kind: 'confirmation',
       confirmation: {
         run: 6,
-        line: 2,
+        queue: 2,
         upTo: 5,
         failures: [{ sequence: 4, failure }],
         hasAll: true,
@@ -334,14 +343,17 @@ export const SAMPLES: Samples = {
   ],
   'tunnel frame': [
     { kind: 'take', take: { id: 1, database: 'orders', access: 'write' } },
-    { kind: 'taken', taken: { id: 1, reported: new Map([['TimeZone', 'UTC']]) } },
     { kind: 'failure', id: 1, code: 'ERR_OVERLOADED', message: 'busy' },
+    { kind: 'take', take: { id: 2, database: 'orders', access: 'read', isReadOnly: true } },
     { kind: 'data', body },
+    { kind: 'timed data', tookMs: 1.25, body },
+    { kind: 'ifLevel', read: { messages: Buffer.from(body), history: `${system}/2` } },
+    { kind: 'notLevel', body: new Uint8Array(0) },
+    { kind: 'cancelled', body: new Uint8Array(0) },
     { kind: 'cancel', body: new Uint8Array(0) },
     { kind: 'release', body: new Uint8Array(0) },
     { kind: 'wanted', body: new Uint8Array(0) },
     { kind: 'pin', body: Uint8Array.of(1) },
-    { kind: 'taken', taken: { id: 1, isShared: true, reported: new Map() } },
     {
       kind: 'taken',
       taken: {
@@ -349,20 +361,29 @@ export const SAMPLES: Samples = {
         processId: 7,
         mayPin: true,
         isForSession: false,
+        isShared: true,
+        reported: new Map(),
+        ...abilities,
+      },
+    },
+    {
+      kind: 'taken',
+      taken: {
+        id: 1,
+        processId: 7,
+        mayPin: false,
+        isForSession: true,
         user: 'reports',
-        isPooled: true,
         isSingleUse: true,
         isDirect: true,
         allowsLongReads: true,
-        reported: new Map(),
+        database: { name: `${system}/orders`, oid: '16384' },
+        reported: new Map([['TimeZone', 'UTC']]),
+        ...abilities,
       },
     },
     { kind: 'server', server: { allowsLongReads: true } },
     { kind: 'server', server: { allowsLongReads: false } },
-    {
-      kind: 'taken',
-      taken: { id: 1, database: { name: `${system}/orders`, oid: '16384' }, reported: new Map() },
-    },
   ],
   'copy request': [
     framed({ id: 1, database, type: 'state', held: stamp, holdMs: 500, missed: [{ ...block }] }),

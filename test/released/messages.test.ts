@@ -1,10 +1,10 @@
 /**
- * Reads messages that nodes of released versions sent, and sends them as those nodes expect them.
+ * Reads messages that nodes of the last release sent, and sends them as those nodes expect them.
  */
 import { describe, expect, it } from 'vitest'
 import { plain } from '../support/wire-samples.ts'
 import { type Codec, CODECS, type MessageKind } from './internals.ts'
-import { recordedJson, RELEASED_VERSIONS } from './recordings.ts'
+import { recordedJson, LAST_RELEASE } from './recordings.ts'
 
 interface Recording {
   readonly kind: MessageKind
@@ -12,8 +12,8 @@ interface Recording {
   readonly meaning: unknown
 }
 
-describe.each(RELEASED_VERSIONS)('messages of %s', (version) => {
-  it.each(recordedJson<readonly Recording[]>(version, 'messages.json'))(
+describe(`messages of ${LAST_RELEASE}`, () => {
+  it.each(recordedJson<readonly Recording[]>('messages.json'))(
     '$kind $bytes is read and sent as it was',
     ({ kind, bytes, meaning }) => {
       const codec: Codec<unknown> = CODECS[kind]

@@ -1,8 +1,8 @@
-/** Runs the example programs of released versions, unchanged, against today's `dist`. */
+/** Runs the example programs of the last release, unchanged, against today's `dist`. */
 import { spawn } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { recordedPath, recordedText, RELEASED_VERSIONS } from './recordings.ts'
+import { recordedPath, recordedText, LAST_RELEASE } from './recordings.ts'
 
 async function run(
   path: string,
@@ -27,26 +27,17 @@ async function run(
   return { code, stdout, stderr }
 }
 
-/** A program that several releases share runs once, under the first of them. */
-const programs = RELEASED_VERSIONS.flatMap((version) =>
-  readdirSync(recordedPath(version, 'programs')).map((name) => ({
-    version,
-    name,
-    text: recordedText(version, `programs/${name}`),
-  })),
-).filter(({ text }, at, all) => all.findIndex((other) => other.text === text) === at)
+const programs = readdirSync(recordedPath('programs'))
 
-describe('example programs', { timeout: 150_000 }, () => {
-  it.concurrent.each(programs)(
-    '$name of $version prints what it promises, and ends',
-    async ({ version, name, text }) => {
-      const [, promised = ''] = /\n\/\/ Prints:\n((?:\/\/ .*\n)+)$/.exec(text) ?? []
-      expect(promised).not.toBe('')
-      expect(await run(recordedPath(version, `programs/${name}`))).toEqual({
-        code: 0,
-        stdout: promised.replaceAll(/^\/\/ /gm, ''),
-        stderr: '',
-      })
-    },
-  )
+describe(`example programs of ${LAST_RELEASE}`, { timeout: 150_000 }, () => {
+  it.concurrent.each(programs)('%s prints what it promises, and ends', async (name) => {
+    const text = recordedText(`programs/${name}`)
+    const [, promised = ''] = /\n\/\/ Prints:\n((?:\/\/ .*\n)+)$/.exec(text) ?? []
+    expect(promised).not.toBe('')
+    expect(await run(recordedPath(`programs/${name}`))).toEqual({
+      code: 0,
+      stdout: promised.replaceAll(/^\/\/ /gm, ''),
+      stderr: '',
+    })
+  })
 })

@@ -1,8 +1,9 @@
 /**
- * Records what this version sends, for later versions to be held to: the control protocol, and the
- * messages between nodes that scripts/generate/record-messages.ts leaves out.
+ * Records what a release sends, for later versions to be held to: the control protocol, and the
+ * messages between nodes that scripts/generate/record-messages.ts leaves out. Run it at the commit
+ * of the release. It writes into the folder of `LAST_RELEASE`.
  *
- *     node --experimental-transform-types test/released/record.ts <version>
+ *     node --experimental-transform-types test/released/record.ts
  */
 import { writeFile } from 'node:fs/promises'
 import { plain } from '../support/wire-samples.ts'
@@ -30,6 +31,8 @@ const REQUESTS = [
   { method: 'settings-history', key: null },
   { method: 'settings-forget' },
   { method: 'status' },
+  { method: 'outages' },
+  { method: 'cpu-wait' },
   { method: 'settings-change', key: 'cpuThreshold', value: null, ifVersion: null, by: '' },
   { method: 'monitor', level: 'info' },
   { method: 'reload' },
@@ -141,21 +144,18 @@ const REQUESTS = [
   { method: 'leave' },
 ]
 
-async function recordControl(version: string): Promise<void> {
+async function recordControl(): Promise<void> {
   const session = await ControlSession.open()
   try {
     const exchanges = []
     for (const request of REQUESTS) exchanges.push({ request, reply: await session.ask(request) })
-    await writeFile(
-      recordedPath(version, 'control.json'),
-      `${JSON.stringify(exchanges, null, 1)}\n`,
-    )
+    await writeFile(recordedPath('control.json'), `${JSON.stringify(exchanges, null, 1)}\n`)
   } finally {
     await session.close()
   }
 }
 
-async function recordMessages(version: string): Promise<void> {
+async function recordMessages(): Promise<void> {
   const recordings = Object.entries(SAMPLES).flatMap(([kind, values]) => {
     const codec: Codec<unknown> = CODECS[kind as MessageKind]
     return values.map((value) => {
@@ -167,10 +167,7 @@ async function recordMessages(version: string): Promise<void> {
       }
     })
   })
-  await writeFile(
-    recordedPath(version, 'messages.json'),
-    `${JSON.stringify(recordings, null, 1)}\n`,
-  )
+  await writeFile(recordedPath('messages.json'), `${JSON.stringify(recordings, null, 1)}\n`)
 }
 
 const JSON_LINES = [
@@ -224,17 +221,13 @@ const JSON_LINES = [
   'forecast',
 ]
 
-async function recordOutputs(version: string): Promise<void> {
-  const exchanges = recordedJson<readonly ControlExchange[]>(version, 'control.json')
+async function recordOutputs(): Promise<void> {
+  const exchanges = recordedJson<readonly ControlExchange[]>('control.json')
   const outputs: Record<string, unknown> = {}
   for (const line of JSON_LINES) outputs[line] = await jsonOutput(line, exchanges)
-  await writeFile(
-    recordedPath(version, 'json-output.json'),
-    `${JSON.stringify(outputs, null, 1)}\n`,
-  )
+  await writeFile(recordedPath('json-output.json'), `${JSON.stringify(outputs, null, 1)}\n`)
 }
 
-const version = process.argv[2] ?? ''
-await recordMessages(version)
-await recordControl(version)
-await recordOutputs(version)
+await recordMessages()
+await recordControl()
+await recordOutputs()

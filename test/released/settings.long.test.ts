@@ -1,5 +1,5 @@
 /**
- * Starts a node with each setting of released versions: as a flag, as an environment variable and
+ * Starts a node with each setting of the last release: as a flag, as an environment variable and
  * in the configuration file.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -11,7 +11,7 @@ import {
   recordedFlags,
   recordedSettings,
   recordedText,
-  RELEASED_VERSIONS,
+  LAST_RELEASE,
   type SettingName,
 } from './recordings.ts'
 
@@ -87,8 +87,8 @@ function textsOf(value: unknown, { texts }: SettingName): readonly string[] {
   return texts ?? (Array.isArray(value) ? value.map(String) : [String(value)])
 }
 
-describe.each(RELEASED_VERSIONS)('settings of %s', async (version) => {
-  const { SETTINGS, NAMES } = await recordedSettings(version)
+describe(`settings of ${LAST_RELEASE}`, async () => {
+  const { SETTINGS, NAMES } = await recordedSettings()
   const settings = settingsOf(SETTINGS, NAMES)
   const named = settings.flatMap(([key, value]) =>
     NAMES[key] === undefined ? [] : [[key, value, NAMES[key]] as const],
@@ -110,26 +110,32 @@ describe.each(RELEASED_VERSIONS)('settings of %s', async (version) => {
   })
 
   it('are all keys of the configuration file', () => {
-    const keys = recordedText(version, 'option-keys.txt').trim().split('\n')
+    const keys = recordedText('option-keys.txt').trim().split('\n')
     // The file has `follow` as a setting of a database.
     const inFile = keys.filter((key) => key !== 'follow')
     expect(settings.map(([key]) => key).toSorted()).toEqual(inFile.toSorted())
   })
 
-  if (recordedFlags(version)['start']?.includes('--follow'))
-    it('--follow and --database have the same effect as the configuration file', async () => {
-      const shop = { follow: true, bandwidth: '10MB', keep: '24h', keepSize: '5GB' }
-      const follow = 'shop,bandwidth=10MB,keep=24h,keepSize=5GB'
-      const expected = await startedWithFile({ databases: { users: './users', shop } })
-      const database = ['--database', 'users=./users']
-      expect(await startedWith([...database, '--follow', follow])).toEqual(expected)
-      expect(await startedWith(database, { REEDBASE_FOLLOW: follow })).toEqual(expected)
-    })
+  it('--follow and --database have the same effect as the configuration file', async () => {
+    const shop = { follow: true, bandwidth: '10MB', keep: '24h', keepSize: '5GB' }
+    const follow = 'shop,bandwidth=10MB,keep=24h,keepSize=5GB'
+    const expected = await startedWithFile({ databases: { users: './users', shop } })
+    const database = ['--database', 'users=./users']
+    expect(await startedWith([...database, '--follow', follow])).toEqual(expected)
+    expect(await startedWith(database, { REEDBASE_FOLLOW: follow })).toEqual(expected)
+  })
 
   it('are all flags of `rdb start`, beside those that set no option', () => {
-    const { start = [] } = recordedFlags(version)
-    const others = ['--background', '--config', '--help', '--help-all', '--no-color']
-    others.push('--json', '--database', '--follow')
+    const { start = [] } = recordedFlags()
+    const others = [
+      '--background',
+      '--config',
+      '--help-all',
+      '--no-color',
+      '--json',
+      '--database',
+      '--follow',
+    ]
     expect(named.map(([, , { flag }]) => flag).toSorted()).toEqual(
       start.filter((flag) => !others.includes(flag)).toSorted(),
     )

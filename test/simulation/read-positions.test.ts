@@ -73,8 +73,8 @@ it('reads at a primary that is down do not hold up the level node', () => {
     askCommitted: (finish) => finish(null),
     clock: new VirtualClock(),
   })
-  positions.handleSeen(true)
+  positions.handleReadAtPrimary(true)
   expect(positions.known('copy', 'node')).toBeNull()
   primary.isUp = false
-  expect([positions.known('copy', 'node'), positions.hasUncovered]).toEqual(['', true])
+  expect(positions.known('copy', 'node')).toBe('')
 })

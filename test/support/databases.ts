@@ -5,6 +5,17 @@ import { VirtualClock } from './clock.ts'
 import { silentLog } from './log.ts'
 import { createTestRecord } from './member-records.ts'
 
+export const ALONE = { witnesses: [], isSelfCounted: true, known: 1, needed: 1 }
+
+/** For a test whose primary never goes down. */
+export const NO_OUTAGE = {
+  database: 'db',
+  way: () => ({ place: 'primary', ask: () => Promise.resolve(null), state: () => 'up' as const }),
+  ownCopies: () => new Map(),
+  census: () => ALONE,
+  askMember: () => Promise.resolve(null),
+}
+
 export interface TestDatabases {
   readonly databases: Databases
   /** Every state of primaries.json. */
@@ -38,6 +49,7 @@ export function testDatabases(deps: Partial<DatabasesDeps> = {}): TestDatabases 
     statusOf: () => 'healthy',
     askPosition: () => Promise.resolve(null),
     askCommitted: () => Promise.resolve(null),
+    censusOf: () => ALONE,
     askReached: () => Promise.resolve(false),
     tunnels: { take: () => Promise.reject(new Error('no peer lends a connection')) },
     reportIntervalMs: 30_000,

@@ -21,7 +21,7 @@ export function createTestRecord(peerId: string, fields: Partial<MemberRecord> =
     rack: 'r7',
     capacity: 1,
     databases: [{ name: 'users_prod', role: 'replica', engine: 'duckdb' }],
-    softwareVersion: '0.1.0',
+    softwareVersion: '1.0.0',
     wireVersion: 1,
     nameSinceMs: 1_700_000_000_000,
     labels: {},

@@ -67,6 +67,5 @@ export class MemoryNetwork {
 /** Returns an error like those of real streams: the cause names a protocol that the peer lacks. */
 function unreachable(peerId: string, protocol: string, isThere: boolean): MeshError {
   const cause = new Error(isThere ? `${peerId} does not speak ${protocol}` : 'connection refused')
-  if (isThere) cause.name = 'UnsupportedProtocolError'
   return new MeshError('ERR_PEER_UNREACHABLE', cause.message, { cause })
 }

@@ -9,6 +9,7 @@ import { ServerTargets } from '../../src/postgres-relay/links/server-targets.ts'
 import type { StatementRun } from '../../src/queries/log/relayed-queries.ts'
 import type { ConnectRequest } from '../../src/queries/placement/types.ts'
 import type { RouteHints } from '../../src/sql/hints.ts'
+import { NO_OUTAGE } from './databases.ts'
 
 export interface RelayedServers extends Pick<PostgresEngine, 'kindsOf'> {
   /** Absent: the stored code never changes. */
@@ -36,6 +37,7 @@ export function relayInspection(servers: RelayedServers): RelayInspection {
     local: () => null,
     primary: () => primary as never,
     isPrimaryUp: () => true,
+    outage: NO_OUTAGE,
     askCommitted: (finish) =>
       void (servers.primary.committed?.() ?? Promise.resolve(null)).then(finish),
     copies: { isReplicated: isSplit, listed: [], copyAt },
@@ -49,7 +51,7 @@ export function relayInspection(servers: RelayedServers): RelayInspection {
     hasWriter: () => true,
     isPrimaryAt: (peerId: string) => peerId === 'primary',
     handleWritten: () => reads.positions.handleWritten(),
-    handleSeenAt: () => reads.positions.handleSeen(),
+    handleReadAt: () => reads.positions.handleReadAtPrimary(),
   }
   const permitFor = async ({ access, hints, after = '' }: ConnectRequest<unknown>) => {
     if (!isSplit || access === 'write' || reads.silence.isSilent('replica')) return null

@@ -3,6 +3,7 @@
  * `scripts/generate/record-messages.ts` writes both down at a release;
  * test/unit/wire/recorded-messages.test.ts holds later versions to them.
  */
+import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import type { Packet, Update } from '../../src/mesh/membership/core/types.ts'
 import { MeshError } from '../../src/base/errors.ts'
 import {
@@ -24,7 +25,6 @@ import {
   encodeRequest,
   encodeResponse,
 } from '../../src/query-protocol/wire/messages.ts'
-import { encodeHints } from '../../src/sql/hints.ts'
 import { type QueryRequest } from '../../src/query-protocol/wire/types.ts'
 import { decodeFailure, encodeFailure } from '../../src/query-protocol/wire/failures.ts'
 import {
@@ -37,6 +37,7 @@ import {
   encodeSyncAnswer,
   encodeSyncRequest,
 } from '../../src/mesh/membership/wire/sync.ts'
+import { readClaim, runOf, signClaim } from '../../src/mesh/transport/identity/claim.ts'
 import { MovableStream } from '../../src/base/streams/multiplexer/movable-stream.ts'
 import { NO_POSITION, OVERDUE, UNSENT } from '../../src/databases/writer/wire/position.ts'
 import { lockTimeoutError } from '../../src/engines/engine-errors.ts'
@@ -63,7 +64,7 @@ import { createTestRecord, createTestSigner } from './member-records.ts'
 export interface WireSample {
   readonly name: string
   encode(): Uint8Array
-  /** As JSON; null where it is refused. */
+  /** Returns the meaning or a promise of it; null if the message is refused. */
   decode(bytes: Uint8Array): unknown
 }
 
@@ -186,9 +187,7 @@ export async function wireSamples(): Promise<WireSample[]> {
   const frame = (bytes: Uint8Array) => decodeFrame(bytes)
   const decodeRequestFrame = (bytes: Uint8Array): unknown => {
     const wire = frame(bytes)?.request
-    const decoded = wire === undefined ? null : decodeRequest(wire)
-    // The recordings of version 0.2.0 hold the hints as text.
-    return decoded === null ? null : { ...decoded, hints: encodeHints(decoded.hints) }
+    return wire === undefined ? null : decodeRequest(wire)
   }
   return [
     {
@@ -355,9 +354,22 @@ export async function wireSamples(): Promise<WireSample[]> {
             }
       },
     },
+    await claimSample(),
     movableStreamSample(),
     ...textSamples(),
   ]
+}
+
+/** Ed25519 gives the same signature each time. */
+async function claimSample(): Promise<WireSample> {
+  const key = await generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(1))
+  const claim = await signClaim(key, {
+    run: runOf(1_800_000_000_000, Buffer.alloc(10, 1)),
+    against: runOf(1_800_000_060_000, Buffer.alloc(10, 2)),
+    connectedMs: 60_000,
+    address: '10.0.0.1:7400',
+  })
+  return { name: 'identity claim', encode: () => claim, decode: (bytes) => readClaim(key, bytes) }
 }
 
 /** The name of a movable stream, and its first bytes. */

@@ -13,9 +13,9 @@ export interface Row {
 export const ROWS: readonly Row[] = [
   { name: 'one server, a warm read', node: 'one', clients: 2, calls: 292 },
   { name: 'one server, a connection passed on', node: 'one', clients: 100, calls: 685 },
-  { name: 'one server, a new connection', node: 'one', clients: 0, calls: 2_566 },
+  { name: 'one server, a new connection', node: 'one', clients: 0, calls: 3_220 },
   { name: 'servers=all, a warm read', node: 'all', clients: 2, calls: 524 },
   { name: 'servers=all, a connection passed on', node: 'all', clients: 100, calls: 1_007 },
-  { name: 'servers=all, a new connection', node: 'all', clients: 0, calls: 3_003 },
+  { name: 'servers=all, a new connection', node: 'all', clients: 0, calls: 3_678 },
   { name: 'DuckDB, a point read', node: 'duckdb', clients: 2, calls: 3_564 },
 ]

@@ -36,6 +36,8 @@ export interface Trouble extends Partial<Record<Engine, Begin>> {
   readonly about: string
   /** The spare copy fails too, so the reads belong at the primary. */
   readonly needsPrimary?: true
+  /** The replicas are well, so no read has to move. */
+  readonly isAtPrimary?: true
 }
 
 /** The ways meet a crowd in turn, and only on PostgreSQL. */
@@ -99,6 +101,17 @@ export const EVENTS = {
   surge: { about: 'clients ask for 1.6 times what one server can give', load: 1.6, size: 1 },
   short: { about: 'the same surge, with reads of a twelfth of the rows', load: 1.6, size: 1 / 12 },
   flood: { about: 'clients ask for 1.3 times what all three can give', load: 3.9, size: 1 },
+  crowded: {
+    about: 'four long queries fill the primary',
+    isAtPrimary: true,
+    postgres: (scene, undo) => runLongQueries(scene, undo, 'primary'),
+  },
+  silent: {
+    about: "the primary's server or engine process stops answering",
+    isAtPrimary: true,
+    postgres: ({ site }, undo) => freeze(serverOf(site, 'primary').pid, undo),
+    duckdb: ({ site }, undo) => freezeChildren(nodePid(site, 'primary'), undo),
+  },
   // This event comes last, because the spare node is on probation for 30 s afterwards.
   far: {
     about: 'the server is busy, and then the spare replica and its node stop answering',
@@ -125,11 +138,15 @@ export function happensOn(engine: Engine, name: EventName): boolean {
 /** Whether an idle replica is well during the event, and should take the reads that move. */
 export function hasSpare(name: EventName): boolean {
   const event: Trouble | Crowd = EVENTS[name]
-  return !isCrowd(event) && event.needsPrimary !== true
+  return !isCrowd(event) && event.needsPrimary !== true && event.isAtPrimary !== true
 }
 
-function runLongQueries({ clients }: Scene, undo: AsyncDisposableStack): void {
-  const admin = clients.admin('sick')
+function runLongQueries(
+  { clients }: Scene,
+  undo: AsyncDisposableStack,
+  at: CopyName = 'sick',
+): void {
+  const admin = clients.admin(at)
   const sql = 'DO $$ BEGIN LOOP END LOOP; END $$'
   const errors: pg.DatabaseError[] = []
   for (let count = 0; count < LONG_QUERIES; count++)

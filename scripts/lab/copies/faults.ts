@@ -1,5 +1,5 @@
 /** Faults that need real processes, a small disk or a slow network. */
-import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { freePort } from '../../../test/support/processes/free-port.ts'
@@ -56,13 +56,12 @@ class Scene {
     return await this.start(['--db', `${DATABASE}=${this.file},role=primary`])
   }
 
-  async start(flags: readonly string[], checkout?: string): Promise<LabNode> {
+  async start(flags: readonly string[]): Promise<LabNode> {
     const [host, network] = [this.#nodes.length, this.#network]
     const address = network === null ? `127.0.0.1:${await freePort()}` : `${addressOf(host)}:7400`
     const node = createHost(this.folder, host, {
       flags: ['--listen', address, ...(host === 0 ? [] : ['--seed', this.#seed]), ...flags],
       wrap: (command) => network?.on(host, command) ?? command,
-      ...(checkout === undefined ? {} : { checkout }),
     })
     this.#seed ||= address
     this.#nodes.push(node)
@@ -113,7 +112,7 @@ class Scene {
   }
 }
 
-type Fault = (scene: Scene, released: string | undefined) => Promise<void>
+type Fault = (scene: Scene) => Promise<void>
 
 const faults: Record<string, Fault> = {
   'first-copy': async (scene) => {
@@ -233,35 +232,14 @@ const faults: Record<string, Fault> = {
     }
     scene.note('seconds to catch up', await scene.untilEqual(follower))
   },
-
-  released: async (scene, released) => {
-    if (released === undefined || !existsSync(join(released, 'dist'))) {
-      scene.figures['skipped'] = 'no built checkout was given with --released'
-      return
-    }
-    const primary = await scene.primary(noise(80))
-    const follower = await scene.follower()
-    const path = join(scene.folder, 'old')
-    mkdirSync(path)
-    writeFileSync(join(path, 't.csv'), 'n\n7\n')
-    const old = await scene.start(['--db', `old=${path}`], released)
-    await scene.untilEqual(follower)
-    await eventually('a route', () => ask(old, CONTENT, ''))
-    for (let round = 0; round < 30; round++) {
-      await ask(old, `INSERT INTO t VALUES (${round})`, '')
-      const content = await ask(old, CONTENT, '')
-      scene.expect(content === (await ask(primary, CONTENT)), 'the released node misses its write')
-    }
-    await scene.untilLogged(await scene.start(['--follow', 'old']), 'Upgrade that node')
-  },
 }
 
 export const FAULTS = Object.fromEntries(
   Object.entries(faults).map(([name, fault]) => [
     name,
-    async (folder: string, released: string | undefined): Promise<Report> => {
+    async (folder: string): Promise<Report> => {
       const scene = new Scene(folder)
-      await fault(scene, released).catch((error: unknown) => scene.expect(false, String(error)))
+      await fault(scene).catch((error: unknown) => scene.expect(false, String(error)))
       await scene.end()
       return scene
     },

@@ -20,7 +20,6 @@ Writes to a DuckDB primary and to a folder, reads at two followers, and kills no
   --seed N         chooses the writes, the victims and the pauses; default 1
   --short          10 s
   --fault NAME     instead: ${Object.keys(FAULTS).join(', ')}, or all; needs root
-  --released PATH  a built checkout of a release without followers, for the fault released
   --check          end with code 1 on a violation
   --json           print the report as JSON`
 
@@ -33,7 +32,6 @@ export async function runLab(args: readonly string[]): Promise<number> {
       minutes: { type: 'string', default: '30' },
       seed: { type: 'string', default: '1' },
       fault: { type: 'string' },
-      released: { type: 'string' },
       short: { type: 'boolean', default: false },
       check: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
@@ -48,8 +46,7 @@ export async function runLab(args: readonly string[]): Promise<number> {
   const forMs = values.short ? SHORT_MS : minutes * 60_000
   if (values.fault === undefined) runs.set('soak', (folder) => new Soak(folder, seed).run(forMs))
   for (const [name, fault] of Object.entries(FAULTS))
-    if (values.fault === name || values.fault === 'all')
-      runs.set(name, (folder) => fault(folder, values.released))
+    if (values.fault === name || values.fault === 'all') runs.set(name, fault)
   if (runs.size === 0) throw new LabError(`there is no fault ${values.fault}`)
   let hasFailed = false
   for (const [name, run] of runs) {

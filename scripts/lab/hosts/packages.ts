@@ -4,12 +4,11 @@ import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { OldVersion } from '../../../test/released/old-version.ts'
-import { RELEASED_VERSIONS } from '../../../test/released/recordings.ts'
+import { buildLastRelease } from '../../../test/released/old-version.ts'
+import type { LAST_RELEASE } from '../../../test/released/recordings.ts'
 
-export const RELEASE = RELEASED_VERSIONS.at(-1) ?? ''
-/** `current` for this checkout, or the name of a release. */
-export type Version = string
+/** `current` stands for this checkout. */
+export type Version = 'current' | typeof LAST_RELEASE
 
 const repository = fileURLToPath(new URL('../../..', import.meta.url))
 const run = promisify(execFile)
@@ -20,7 +19,7 @@ export async function installed(version: Version, folder: string): Promise<strin
   if (existsSync(join(prefix, 'bin/rdb'))) return prefix
   process.stderr.write(`installing the package: ${version}\n`)
   mkdirSync(prefix, { recursive: true })
-  const cwd = version === 'current' ? repository : (await OldVersion.build(version)).folder
+  const cwd = version === 'current' ? repository : await buildLastRelease()
   const pack = ['pack', '--ignore-scripts', '--silent', '--pack-destination', prefix]
   const { stdout } = await run('npm', pack, { cwd })
   const archive = join(prefix, stdout.trim().split('\n').at(-1) ?? '')

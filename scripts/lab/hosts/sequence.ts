@@ -1,4 +1,5 @@
 /** Runs one seeded sequence of events on a new mesh, with clients throughout. */
+import { LAST_RELEASE } from '../../../test/released/recordings.ts'
 import { createRandom, shuffle } from '../../../src/base/core/random.ts'
 import type { Report } from '../report.ts'
 import { LabError } from '../lab-error.ts'
@@ -6,7 +7,6 @@ import { Clients, isWrite } from '../takeover/clients.ts'
 import { type EventName, EVENTS, NEEDING_ADVICE } from './events.ts'
 import { Bridge, type Host } from './host.ts'
 import { judgeHistory, repair, untilAgreed, untilWhole } from './judge.ts'
-import { RELEASE } from './packages.ts'
 import { Site } from './site.ts'
 
 const EVENTS_PER_SEQUENCE = 3
@@ -46,7 +46,7 @@ export async function runSequence({
   const figures: Record<string, string | number> = { 'boots by': style }
   let step = 'the start'
   try {
-    await site.found(events[0] === 'upgrade' ? RELEASE : 'current')
+    await site.found(events[0] === 'upgrade' ? LAST_RELEASE : 'current')
     clients.start([HABIT])
     await untilAgreed(site, clients)
     for (const [index, name] of events.entries()) {

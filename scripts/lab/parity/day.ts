@@ -19,6 +19,7 @@ const SLOW_CHUNK_MS = 15
 const LATE_MAX_MS = 120_000
 /** Long enough for one whole batch job. */
 const EVENING_MS = 9000
+const MORNING_MS = 6000
 
 export interface ClientPlan {
   readonly isSlow?: boolean
@@ -27,10 +28,14 @@ export interface ClientPlan {
 
 type Planner = (gapMs: number, works: readonly Work[], fromMs?: number) => ClientPlan
 
-/** Returns a planner of clients. Each kind of work has its turn before any is repeated. */
-function plannerOf(seed: number, dayMs: number): Planner {
+/**
+ * Returns a planner of clients. Each kind of work has its turn before any is repeated. On a slow
+ * machine, clients that come more than once a second pause `slowness` times as long.
+ */
+function plannerOf(seed: number, dayMs: number, slowness: number): Planner {
   const chance = new Chance(seed)
-  return (gapMs, works, fromMs = 0) => {
+  return (wantedGapMs, works, fromMs = 0) => {
+    const gapMs = wantedGapMs < 1000 ? wantedGapMs * slowness : wantedGapMs
     const count = Math.floor((dayMs - fromMs) / gapMs)
     const chosen: Work[] = []
     while (chosen.length < count) chosen.push(...chance.some(works, count - chosen.length))
@@ -45,8 +50,9 @@ function plannerOf(seed: number, dayMs: number): Planner {
 }
 
 /** A client's place in the result is its tenant. */
-export function planDay(seed: number, { dayMs, pagesPerClient, conflictMs }: Form): ClientPlan[] {
-  const every = plannerOf(seed, dayMs)
+export function planDay(seed: number, form: Form, slowness: number): ClientPlan[] {
+  const { dayMs, pagesPerClient, conflictMs } = form
+  const every = plannerOf(seed, dayMs, slowness)
   const longestMs = conflictMs + 4000
   return [
     ...Array.from({ length: 7 }, () => every(dayMs / pagesPerClient, PAGES)),
@@ -65,9 +71,15 @@ export function planDay(seed: number, { dayMs, pagesPerClient, conflictMs }: For
   ]
 }
 
+/** Plans the pages that let a new node load and compile its code before the first fault. */
+export function planMorning(seed: number, slowness: number): ClientPlan[] {
+  const every = plannerOf(seed, MORNING_MS, slowness)
+  return [...Array.from({ length: 7 }, () => every(150, PAGES)), every(110, DRIVERS)]
+}
+
 /** Plans the short requests and the batch job that follow the promotion at `fromMs`. */
-export function planEvening(seed: number, fromMs: number): ClientPlan[] {
-  const every = plannerOf(seed, fromMs + EVENING_MS)
+export function planEvening(seed: number, fromMs: number, slowness: number): ClientPlan[] {
+  const every = plannerOf(seed, fromMs + EVENING_MS, slowness)
   return [
     ...Array.from({ length: 3 }, () => every(150, PAGES, fromMs)),
     every(110, DRIVERS, fromMs),

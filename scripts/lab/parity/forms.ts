@@ -30,7 +30,8 @@ export const FULL: Form = {
 export const SHORT: Form = {
   seeds: 1,
   dayMs: 26_000,
-  pagesPerClient: 120,
+  // More would starve two slow cores, on which the replicas then lag without a fault.
+  pagesPerClient: 80,
   settings: ['max_standby_streaming_delay = 1s'],
   conflictMs: 1000,
   lagMs: 1500,

@@ -9,13 +9,14 @@ import { readFlags } from '../../flags.ts'
 import { LabError } from '../lab-error.ts'
 import { enterFolder } from '../postgres/folder.ts'
 import { DayClock } from './clock.ts'
-import { type ClientPlan, planDay, planEvening, runDay } from './day.ts'
+import { type ClientPlan, planDay, planEvening, planMorning, runDay } from './day.ts'
 import { REPLICAS, type Transcript } from './events.ts'
 import { planFaults, runFaults } from './faults.ts'
 import { type Form, FULL, SHORT } from './forms.ts'
 import { type Evidence, judge, MOVED_PERCENT_MIN } from './judge.ts'
 import { drawDay } from './report.ts'
 import { Site } from './site.ts'
+import { measureSlowness } from './slowness.ts'
 import { runWeek } from './week/main.ts'
 
 const usage = `npm run lab -- parity [flags]
@@ -102,20 +103,27 @@ async function runTwice(seed: number, options: DayOptions): Promise<Evidence> {
   const site = await Site.create()
   try {
     await site.start(form.settings)
+    const slowness = await measureSlowness(site.primary)
+    if (slowness > 1)
+      process.stdout.write(`This machine is slow, so clients pause ${slowness} times as long.\n`)
     if (hasNode) await site.startNode(checkout)
-    const clock = new DayClock()
-    const runBoth = (plans: readonly ClientPlan[]): Promise<[Transcript, Transcript]> =>
+    const runBoth = (
+      plans: readonly ClientPlan[],
+      clock: DayClock,
+    ): Promise<[Transcript, Transcript]> =>
       Promise.all([
         runDay(plans, site.atPrimary('direct'), clock),
         runDay(plans, site.relayed, clock),
       ])
+    await runBoth(planMorning(seed, slowness), new DayClock())
+    const clock = new DayClock()
     const [day, faults] = await Promise.all([
-      runBoth(planDay(seed, form)),
+      runBoth(planDay(seed, form, slowness), clock),
       runFaults(site, planFaults(seed, form), clock),
     ])
     const promotion = { kind: 'promotion', replica: seed % REPLICAS.length, fromMs: clock.nowMs }
     await site.promote(promotion.replica)
-    const evening = await runBoth(planEvening(seed, clock.nowMs))
+    const evening = await runBoth(planEvening(seed, clock.nowMs, slowness), clock)
     faults.push({ ...promotion, toMs: clock.nowMs })
     const visitsOf = (run: 0 | 1): Transcript =>
       new Map([

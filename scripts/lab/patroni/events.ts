@@ -36,7 +36,7 @@ export interface Write extends ClientEvent {
   readonly isCommitSent: boolean
 }
 
-/** Looks for an acknowledged write, on another connection to the same node. */
+/** Looks for an acknowledged write, through another node. */
 export interface Read extends ClientEvent {
   readonly type: 'read'
   readonly id: number

@@ -1,6 +1,6 @@
 /**
  * The clients of the Patroni lab. Each one repeats one kind of write at one node, and looks for
- * each acknowledged write on a second connection. It connects again when a connection closes.
+ * each acknowledged write through the next node. It connects again when a connection closes.
  */
 import { randomInt } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -91,12 +91,14 @@ export class Load {
   }
 
   async #run(who: Who, port: number): Promise<void> {
+    const ports = [...this.#ports.values()]
+    const readerPort = ports[(ports.indexOf(port) + 1) % ports.length] as number
     let writer: Connection | null = null
     let reader: Connection | null = null
     while (!this.#isStopping) {
       await delay(randomInt(pauseMsMax))
       writer = await this.#connected(who, port, writer)
-      reader = await this.#connected(who, port, reader)
+      reader = await this.#connected(who, readerPort, reader)
       if (writer.isClosed) continue
       const id = ++this.#lastId
       const isAcknowledged = await this.#write(who, writer, id)

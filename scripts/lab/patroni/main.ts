@@ -33,6 +33,8 @@ const changesMax = 200
 const resumeWaitMs = 2 * REQUEST_BOUND_MS
 const warmUpMsMax = 30_000
 const pollMs = 50
+/** An idle replica replays a commit before a client can ask, which would hide stale reads. */
+const lateReplay = { recovery_min_apply_delay: '50ms' }
 
 interface Lab {
   readonly plan: ReadonlyArray<Change['kind']>
@@ -104,7 +106,7 @@ async function measure({ plan, checkout, logFolder }: Lab): Promise<Report> {
   const changes: Change[] = []
   try {
     progress('starting etcd and three servers under Patroni')
-    await cluster.bootstrap()
+    await cluster.bootstrap({ postgresql: { recovery_conf: lateReplay } })
     await cluster.sql((await cluster.settled()).primary, schema)
     progress('starting four nodes')
     await nodes.start(cluster, checkout)

@@ -130,7 +130,6 @@ export class Clients {
     connection.on('error', () => undefined)
     try {
       await connection.connect()
-      await connection.query("SET reedbase.consistency = 'strong'")
       return connection
     } catch {
       await connection.end()

@@ -28,6 +28,23 @@ export function lostWrites(calls: readonly Call[], kept: Kept): Call[] {
   )
 }
 
+/** The reads whose value an acknowledged write had replaced before they were called. */
+export function staleReads(calls: readonly Call[]): Call[] {
+  const done = calls.filter(({ outcome }) => outcome === 'done')
+  const writes = done.filter(
+    ({ input, output }) => input?.kind === 'write' || (input?.kind === 'swap' && output === true),
+  )
+  const writtenAt = new Map<unknown, number>(writes.map(({ id, returnedAt }) => [id, returnedAt]))
+  writtenAt.set(MODEL.initial, -Infinity)
+  return done.filter(({ input, output, key, calledAt }) => {
+    // A write with an unknown outcome may take effect at any later time.
+    const sinceMs = writtenAt.get(output) ?? Infinity
+    const replaces = (write: Call): boolean =>
+      write.key === key && write.calledAt > sinceMs && write.returnedAt < calledAt
+    return input?.kind === 'read' && writes.some(replaces)
+  })
+}
+
 /** Names the writes that are there in part or twice, or although they were refused. */
 export function strayWrites(calls: readonly Call[], kept: Kept): string[] {
   return calls.flatMap((call) => {

@@ -7,7 +7,7 @@ import type { Report } from '../report.ts'
 import { eventually, OWN_COPY } from '../copies/site.ts'
 import { LabError } from '../lab-error.ts'
 import { Clients, isWrite, SCHEMA } from './clients.ts'
-import { describeCall, type Kept, KEPT_SQL, lostWrites, strayWrites } from './judge.ts'
+import { describeCall, type Kept, KEPT_SQL, lostWrites, staleReads, strayWrites } from './judge.ts'
 import type { SickFaultName } from './sick-faults.ts'
 import { type Plan, Site } from './site.ts'
 import { DATABASE, HOSTS, type Parts, SYNCHRONOUS } from './voting-hosts.ts'
@@ -114,6 +114,10 @@ export class Run implements Report {
     const logs = HOSTS.map((host) => site.logOf(host)).join('')
     this.figures['takeovers'] = logs.split('This node has taken over the writes').length - 1
     const rows = new Map(kept.map(({ id, n }) => [Number(id), Number(n)]))
+    this.figures['lost writes'] = lostWrites(calls, rows).length
+    const reads = calls.filter(({ input, outcome }) => input?.kind === 'read' && outcome === 'done')
+    this.figures['reads'] = reads.length
+    this.figures['stale reads'] = staleReads(calls).length
     this.report(strayWrites(calls, rows))
     const unanswered = calls.filter(({ error }) => error?.includes('Query read timeout') === true)
     this.report(unanswered.map((call) => `${describeCall(call)} got no answer`))

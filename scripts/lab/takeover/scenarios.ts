@@ -51,7 +51,7 @@ export const SCENARIOS = {
     }),
     play: (run) => underFaults(run, 8, blocksAlone),
   },
-  async: { plan: () => ({ settings: 'failover=auto' }), play: withoutSync },
+  async: { plan: () => ({ settings: 'failover=auto,sync=0' }), play: withoutSync },
 } as const satisfies Record<string, Scenario>
 
 async function underFaults(

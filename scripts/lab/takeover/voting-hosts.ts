@@ -15,7 +15,7 @@ import type { LabNode } from '../lab-node.ts'
 
 export const DATABASE = 'sales'
 export const HOSTS = [0, 1, 2] as const
-export const SYNCHRONOUS = 'failover=auto,sync=1'
+export const SYNCHRONOUS = 'failover=auto'
 
 /** The hosts by their part, at one moment. */
 export interface Parts {

@@ -11,6 +11,7 @@ export const UNBUNDLED_PACKAGES: readonly string[] = [
   '@duckdb/node-api',
   '@duckdb/node-bindings',
   '@opentelemetry/api',
+  'koffi',
   'libpg-query',
   'pino',
   'pino-pretty',

@@ -1,6 +1,6 @@
 /** Calls to the local node over `/reedbase/control/1.0`. */
 import { anySignal } from '../any-signal.ts'
-import { LineReader } from '../streams/line-reader.ts'
+import { controlLines } from './lines.ts'
 import { isErrorCode, MeshError } from '../errors.ts'
 import type { ByteStream } from '../streams/streams.ts'
 import type { ArgumentsOf, CallName, ControlTable, ResultOf, StreamName } from './methods.ts'
@@ -10,7 +10,13 @@ import {
   type ControlReply,
   type ControlRequest,
 } from './wire.ts'
-import { findLocalNode, type LocalNode, openLocal, unresponsiveError } from '../local/find-node.ts'
+import {
+  findLocalNode,
+  type LocalNode,
+  openAnyVersion,
+  openLocal,
+  unresponsiveError,
+} from '../local/find-node.ts'
 import { watchdogSignal } from '../process/watchdog.ts'
 
 export interface ControlTarget {
@@ -68,7 +74,8 @@ async function* callNode(
   request: ControlRequest,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<unknown, void, void> {
-  const stream = await openLocal(node, CONTROL_PROTOCOL, signal)
+  const open = request.method === 'leave' ? openAnyVersion : openLocal
+  const stream = await open(node, CONTROL_PROTOCOL, signal)
   const lines = readLines(stream)
   const parts: unknown[] = []
   const onAbort = (): void =>
@@ -168,21 +175,20 @@ async function* readLines(stream: ByteStream): AsyncGenerator<string, void, void
     ended = true
     wake?.()
   }
-  const reader = new LineReader(CONTROL_LINE_BYTES_MAX, (line) => {
+  const lines = controlLines((line) => {
     unread.push(line)
     wake?.()
   })
   stream.onEnd(() => end(null))
   stream.onClose(end)
+  lines.on('error', (cause) => {
+    const message = `the node sent a line of more than ${CONTROL_LINE_BYTES_MAX} bytes`
+    const tooLong = new MeshError('ERR_PROTOCOL', message, { cause })
+    end(tooLong)
+    stream.abort(tooLong)
+  })
   stream.onBytes((bytes) => {
-    if (!reader.push(bytes)) {
-      const tooLong = new MeshError(
-        'ERR_PROTOCOL',
-        `the node sent a line of more than ${CONTROL_LINE_BYTES_MAX} bytes`,
-      )
-      end(tooLong)
-      stream.abort(tooLong)
-    }
+    lines.write(bytes)
     if (unread.length >= unreadLinesMax) stream.pause()
   })
   for (;;) {

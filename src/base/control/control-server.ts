@@ -7,7 +7,7 @@ import type { ByteStream } from '../streams/streams.ts'
 import type { Fields } from './fields.ts'
 import { CONTROL_LINE_BYTES_MAX, type ControlReply } from './wire.ts'
 import { systemClock } from '../time/system-clock.ts'
-import { LineReader } from '../streams/line-reader.ts'
+import { controlLines } from './lines.ts'
 import { fieldsOf } from '../json-fields.ts'
 import { setWatchdog } from '../process/watchdog.ts'
 
@@ -43,7 +43,7 @@ export function serveControl(
     stream.abort(new MeshError('ERR_PROTOCOL', `no request within ${requestTimeoutMs} ms`)),
   )
   let hasRequest = false
-  const reader = new LineReader(CONTROL_LINE_BYTES_MAX, (line) => {
+  const lines = controlLines((line) => {
     if (hasRequest) return
     hasRequest = true
     timer.cancel()
@@ -58,11 +58,12 @@ export function serveControl(
     call.end()
     call.handleGone()
   })
+  lines.on('error', (cause) => {
+    const message = `a control line exceeds ${CONTROL_LINE_BYTES_MAX} bytes`
+    stream.abort(new MeshError('ERR_PROTOCOL', message, { cause }))
+  })
   stream.onBytes((bytes) => {
-    if (!reader.push(bytes))
-      stream.abort(
-        new MeshError('ERR_PROTOCOL', `a control line exceeds ${CONTROL_LINE_BYTES_MAX} bytes`),
-      )
+    lines.write(bytes)
   })
 }
 

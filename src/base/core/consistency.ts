@@ -10,10 +10,15 @@ export const CONSISTENCIES = ['strong', 'node', 'eventual'] as const
 
 export type Consistency = (typeof CONSISTENCIES)[number]
 
-/** `latest` is the default of a node without a copy: `strong` while the primary is up. */
+/**
+ * `latest` is the default: `strong` while the primary is up, and then what a failover would keep.
+ */
 export type ReadLevel = Consistency | 'latest'
 
-export const DEFAULT_CONSISTENCY: Consistency = 'node'
+/** Returns the name under which users know a level. */
+export function shownLevel(level: ReadLevel): Consistency {
+  return level === 'latest' ? 'strong' : level
+}
 
 /** Null if the text names none. */
 export function readConsistency(text: string | null): Consistency | null {

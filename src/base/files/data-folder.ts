@@ -8,7 +8,7 @@
  * created again. Two processes that saw each other wait for random times and try again.
  *
  * A process holds a kernel lock on its claim, because its id means nothing in another container and
- * is reused. The id decides for claims of earlier releases, and on file systems without locks.
+ * is reused. The id decides on file systems without locks.
  */
 import { randomBytes, randomInt } from 'node:crypto'
 import { accessSync, constants, renameSync, writeFileSync } from 'node:fs'
@@ -21,7 +21,7 @@ import { isFileLocked, lockFile } from './file-lock.ts'
 import { identifyProcess, isRunning, type ProcessIdentity } from '../process/process-identity.ts'
 
 const claimForm = /^lock\.([0-9a-f]{8})\.(\d+)\.(\d+)\.([0-9a-f]{12})$/
-/** Starts the random part of a claim with a kernel lock. Earlier releases read such a name too. */
+/** Starts the random part of a claim with a kernel lock. */
 const LOCKED_PREFIX = 'f10c'
 export const IDENTITY_FILE = 'identity.key'
 const attemptsMax = 6

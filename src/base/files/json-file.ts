@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { MeshError } from '../errors.ts'
 import { isMissing, writeFileAtomically } from './atomic-write.ts'
-import type { Fields } from '../json-fields.ts'
+import { type Fields, parseJson } from '../json-fields.ts'
 import { readPrivateFile } from './private-file.ts'
 
 export interface JsonForm<Value> {
@@ -74,12 +74,7 @@ function parseJsonFile<Value>(
   content: Buffer,
   { bytesMax, read, nextStep }: JsonForm<Value>,
 ): Value {
-  let value: unknown = null
-  try {
-    if (content.length <= bytesMax) value = JSON.parse(content.toString('utf8'))
-  } catch {
-    // Invalid JSON is reported like any other damage.
-  }
+  const value = content.length <= bytesMax ? parseJson(content) : null
   const result = typeof value === 'object' && value !== null ? read(value as Fields) : null
   if (result !== null) return result
   throw new MeshError('ERR_DATA_DIR_UNUSABLE', `${path} is damaged.`, {

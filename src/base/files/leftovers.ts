@@ -19,7 +19,7 @@ const ownFolder = /^(coordination|databases|history|metrics|(copies|spill)(\/[^/
  * @throws MeshError ERR_DATA_DIR_LOCKED if a node answers on the folder's socket
  */
 export async function removeLeftovers(dataDir: string, log: Pick<Log, 'warn'>): Promise<void> {
-  // The lock does not show a node of an earlier release in another container.
+  // On a file system without locks, only its socket shows a node in another container.
   const path = join(dataDir, 'node.sock')
   if ((await connectOnce({ path }, CONNECT_TIMEOUT_MS)) === 'open')
     throw new MeshError('ERR_DATA_DIR_LOCKED', `another process listens on ${path}`, {

@@ -1,4 +1,6 @@
-/** Detects and decodes the encodings of text files, including UTF-32, which the platform lacks. */
+/** Detects and decodes the encodings of data files, including UTF-32, which the platform lacks. */
+import { utf32be, utf32le } from 'iconv-lite/codecs'
+import { withLineFeeds } from './settings-text.ts'
 
 export interface Decoder {
   readonly encoding: string
@@ -12,12 +14,11 @@ interface DecoderOptions {
 
 /** So many first bytes show the encoding. */
 const START_BYTES = 1024
-const REPLACEMENT = 0xfffd
 
 /** Works like `new TextDecoder`. @throws RangeError for an unknown label */
 export function createDecoder(label: string, options: DecoderOptions = {}): Decoder {
   if (!/^utf-?32(?:le|be)?$/i.test(label)) return new TextDecoder(label, options)
-  return new Utf32Decoder(/be$/i.test(label) ? 'utf-32be' : 'utf-32le', options)
+  return utf32Decoder(/be$/i.test(label) ? 'utf-32be' : 'utf-32le', options)
 }
 
 /** Detects the encoding by a byte-order mark, or by the zeros of UTF-16 and UTF-32. */
@@ -39,51 +40,30 @@ export function encodingOfStart(bytes: Buffer): string | null {
   return even > start.length / 5 && odd === 0 ? 'utf-16be' : null
 }
 
-/** Decodes a settings file in UTF-8, UTF-16 or UTF-32. A lone carriage return ends a line. */
-export function decodeSettings(bytes: Buffer): string {
-  return createDecoder(encodingOfStart(bytes) ?? 'utf-8')
-    .decode(bytes)
-    .replaceAll(/\r+\n?/g, (ends) => (ends.endsWith('\n') ? '\r\n' : '\n'.repeat(ends.length)))
+/** Decodes a stored configuration file, which may be UTF-16 or UTF-32 if 0.9.0 or older used it. */
+export function decodeStoredSettings(bytes: Buffer): string {
+  return withLineFeeds(createDecoder(encodingOfStart(bytes) ?? 'utf-8').decode(bytes))
 }
 
 function isCharacter(code: number): boolean {
   return code <= 0x10ffff && (code < 0xd800 || code > 0xdfff)
 }
 
-class Utf32Decoder implements Decoder {
-  readonly encoding: string
-  readonly #isFatal: boolean
-  #dropsMark: boolean
-  /** The bytes of a character that the next chunk completes. */
-  #rest: Buffer = Buffer.alloc(0)
-
-  constructor(encoding: string, { fatal = false, ignoreBOM = false }: DecoderOptions) {
-    this.encoding = encoding
-    this.#isFatal = fatal
-    this.#dropsMark = !ignoreBOM
-  }
-
-  decode(chunk: Uint8Array = new Uint8Array(), { stream = false } = {}): string {
-    const bytes = Buffer.concat([this.#rest, chunk])
-    const whole = bytes.subarray(0, bytes.length - (bytes.length % 4))
-    if (this.encoding === 'utf-32be') whole.swap32()
-    const units = Buffer.allocUnsafe(whole.length + 2)
-    let end = 0
-    for (let at = 0; at < whole.length; at += 4) {
-      const code = whole.readUInt32LE(at)
-      if (!isCharacter(code)) end = units.writeUInt16LE(this.#replacement(), end)
-      else if (code > 0xffff) end += units.write(String.fromCodePoint(code), end, 'utf16le')
-      else if (code !== 0xfeff || !this.#dropsMark) end = units.writeUInt16LE(code, end)
-      this.#dropsMark = false
-    }
-    if (!stream && whole.length < bytes.length) end = units.writeUInt16LE(this.#replacement(), end)
-    this.#rest = bytes.subarray(stream ? whole.length : bytes.length)
-    return units.toString('utf16le', 0, end)
-  }
-
-  #replacement(): number {
-    if (!this.#isFatal) return REPLACEMENT
-    const error = new TypeError(`The text is not valid ${this.encoding}.`)
-    throw Object.assign(error, { code: 'ERR_ENCODING_INVALID_ENCODED_DATA' })
+function utf32Decoder(
+  encoding: 'utf-32le' | 'utf-32be',
+  { fatal = false, ignoreBOM = false }: DecoderOptions,
+): Decoder {
+  const codec = encoding === 'utf-32le' ? utf32le : utf32be
+  const decoder = codec.getDecoder({ fatal, stripBOM: !ignoreBOM })
+  return {
+    encoding,
+    decode(bytes = new Uint8Array(), { stream = false } = {}) {
+      try {
+        return decoder.write(bytes) + (stream ? '' : (decoder.end() ?? ''))
+      } catch (cause) {
+        const error = new TypeError(`The text is not valid ${encoding}.`, { cause })
+        throw Object.assign(error, { code: 'ERR_ENCODING_INVALID_ENCODED_DATA' })
+      }
+    },
   }
 }

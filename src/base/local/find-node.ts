@@ -1,6 +1,7 @@
 /** Finds the local node by its data folder, and connects to its socket. */
 import { resolve } from 'node:path'
 import { anySignal } from '../any-signal.ts'
+import { isTooOld, OLDEST_PEER_VERSION } from '../core/version-text.ts'
 import { readRuntimeFile, type RuntimeFile } from './runtime-file.ts'
 import { connectLocal } from './connect-local.ts'
 import { MeshError } from '../errors.ts'
@@ -35,8 +36,29 @@ export async function findLocalNode(dataDir?: string, signal?: AbortSignal): Pro
   }
 }
 
-/** @throws MeshError ERR_NO_NODE, ERR_PROTOCOL; or the reason of `signal` */
+/** @throws MeshError ERR_NO_NODE, ERR_PROTOCOL, ERR_PEER_VERSION; or the reason of `signal` */
 export async function openLocal(
+  node: LocalNode,
+  protocol: string,
+  signal?: AbortSignal,
+): Promise<ByteStream> {
+  // The file may be left from a node that has died, so only a connection shows that it runs.
+  const stream = await openAnyVersion(node, protocol, signal)
+  if (!isTooOld(node.version)) return stream
+  const error = new MeshError(
+    'ERR_PEER_VERSION',
+    `the node on ${node.dataDir} runs version ${node.version}, and this program needs ${OLDEST_PEER_VERSION} or later`,
+    {
+      nextStep: `Upgrade through ${OLDEST_PEER_VERSION}. Or stop all nodes with rdb stop, and start them with this version.`,
+      details: { path: node.dataDir, version: node.version, started: 'no' },
+    },
+  )
+  stream.abort(error)
+  throw error
+}
+
+/** @throws MeshError ERR_NO_NODE, ERR_PROTOCOL; or the reason of `signal` */
+export async function openAnyVersion(
   node: LocalNode,
   protocol: string,
   signal?: AbortSignal,
@@ -46,7 +68,7 @@ export async function openLocal(
   } catch (error) {
     const isAbsent = error instanceof MeshError && error.code === 'ERR_NO_NODE'
     if (isAbsent && (await untilReturned(node.dataDir, signal)))
-      return await openLocal(node, protocol, signal)
+      return await openAnyVersion(node, protocol, signal)
     throw isAbsent ? await explainShortage(node, error) : error
   }
 }

@@ -5,7 +5,7 @@
 import { isIP, type LookupFunction } from 'node:net'
 import { background } from '../background.ts'
 import { toError } from '../errors.ts'
-import type { Clock } from '../time/clock.ts'
+import { type Clock, waitAtMost } from '../time/clock.ts'
 import { resolveName } from './resolve-name.ts'
 
 /** Time for a fresh answer, after which the last one is used. */
@@ -35,14 +35,12 @@ export class KeptAddresses {
 
   /** @throws LookupError */
   async find(host: string): Promise<readonly string[]> {
-    const { promise, resolve, reject } = Promise.withResolvers<readonly string[]>()
-    const last = this.#last.get(host)
-    const timer = last && this.#clock.setTimer(FRESH_WAIT_MS, () => resolve(last))
-    resolveName(host, { clock: this.#clock, signal: this.#stop.signal }).then((fresh) => {
-      this.#last.set(host, fresh)
-      resolve(fresh)
-    }, reject)
-    const addresses = await promise.finally(() => timer?.cancel())
+    const [clock, last] = [this.#clock, this.#last.get(host)]
+    const fresh = resolveName(host, { clock, signal: this.#stop.signal }).then((found) => {
+      this.#last.set(host, found)
+      return found
+    })
+    const addresses = last ? ((await waitAtMost(clock, FRESH_WAIT_MS, fresh)) ?? last) : await fresh
     const first = (this.#failures.get(host) ?? 0) % addresses.length
     return [...addresses.slice(first), ...addresses.slice(0, first)]
   }

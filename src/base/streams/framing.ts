@@ -50,7 +50,7 @@ export class FrameReader {
       }
       const left = chunk.length - at
       if (left >= lengthBytes) {
-        const frameBytes = this.#checked(readLength(chunk, at))
+        const frameBytes = this.#checked(readInt32(chunk, at) >>> 0)
         if (left >= lengthBytes + frameBytes) {
           this.#onFrame(chunk.subarray(at + lengthBytes, at + lengthBytes + frameBytes))
           at += lengthBytes + frameBytes
@@ -71,7 +71,7 @@ export class FrameReader {
     partial.set(chunk.subarray(at, at + taken), this.#filled)
     this.#filled += taken
     if (this.#filled < partial.length) return taken
-    const wholeBytes = lengthBytes + this.#checked(readLength(partial, 0))
+    const wholeBytes = lengthBytes + this.#checked(readInt32(partial, 0) >>> 0)
     if (this.#filled === wholeBytes) {
       this.#partial = null
       this.#onFrame(partial.subarray(lengthBytes))
@@ -95,13 +95,12 @@ export class FrameReader {
   }
 }
 
-function readLength(bytes: Uint8Array, at: number): number {
+export function readInt32(bytes: Uint8Array, at: number): number {
   return (
-    (((bytes[at] as number) << 24) |
-      ((bytes[at + 1] as number) << 16) |
-      ((bytes[at + 2] as number) << 8) |
-      (bytes[at + 3] as number)) >>>
-    0
+    ((bytes[at] as number) << 24) |
+    ((bytes[at + 1] as number) << 16) |
+    ((bytes[at + 2] as number) << 8) |
+    (bytes[at + 3] as number)
   )
 }
 

@@ -1,3 +1,4 @@
+import { raceSignal } from 'race-signal'
 import type { ByteStream } from './streams.ts'
 import { toError } from '../errors.ts'
 
@@ -19,19 +20,9 @@ export function openWithin(
   open: (signal: AbortSignal) => Promise<ByteStream>,
   signal: AbortSignal,
 ): Promise<ByteStream> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason as Error)
-    signal.addEventListener('abort', onAbort, { once: true })
-    open(signal).then(
-      (stream) => {
-        signal.removeEventListener('abort', onAbort)
-        if (signal.aborted) stream.abort(signal.reason as Error)
-        else resolve(stream)
-      },
-      (error: unknown) => {
-        signal.removeEventListener('abort', onAbort)
-        reject(error as Error)
-      },
-    )
+  const opened = open(signal).then((stream) => {
+    if (signal.aborted) stream.abort(signal.reason as Error)
+    return stream
   })
+  return raceSignal(opened, signal)
 }

@@ -85,9 +85,3 @@ export interface PeerStreams {
     limits: StreamLimits,
   ): Promise<void>
 }
-
-/** Whether no stream could be opened because the peer's version does not know the protocol. */
-export function isUnknownProtocol(error: unknown): boolean {
-  const cause = error instanceof Error ? error.cause : undefined
-  return cause instanceof Error && cause.name === 'UnsupportedProtocolError'
-}

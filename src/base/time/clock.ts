@@ -27,24 +27,30 @@ export interface Timer {
 
 /** Resolves after `ms`, or as soon as the signal aborts. */
 export async function pause(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
-  if (signal?.aborted === true) return
-  const { promise, resolve } = Promise.withResolvers<void>()
-  const end = (): void => resolve()
-  const timer = clock.setTimer(ms, end)
-  signal?.addEventListener('abort', end, { once: true })
-  await promise
-  signal?.removeEventListener('abort', end)
-  timer.cancel()
+  if (signal?.aborted !== true) await waitAtMost(clock, ms, new Promise(() => undefined), signal)
 }
 
-/** Waits for the work, at most for `ms`. The work then continues in the background. */
-export async function waitAtMost(clock: Clock, ms: number, work: Promise<unknown>): Promise<void> {
-  const timeIsUp = Promise.withResolvers<void>()
-  const timer = clock.setTimer(ms, timeIsUp.resolve)
+/**
+ * Returns the result of the work, or undefined after `ms` or as soon as the signal aborts. The work
+ * then continues in the background.
+ */
+export async function waitAtMost<T>(
+  clock: Pick<Clock, 'setTimer'>,
+  ms: number,
+  work: Promise<T>,
+  signal?: AbortSignal,
+): Promise<T | undefined> {
+  const { promise, resolve, reject } = Promise.withResolvers<T | undefined>()
+  const end = (): void => resolve(undefined)
+  const timer = ms === Infinity ? null : clock.setTimer(ms, end)
+  work.then(resolve, reject)
+  if (signal?.aborted === true) end()
+  signal?.addEventListener('abort', end)
   try {
-    await Promise.race([work, timeIsUp.promise])
+    return await promise
   } finally {
-    timer.cancel()
+    signal?.removeEventListener('abort', end)
+    timer?.cancel()
   }
 }
 

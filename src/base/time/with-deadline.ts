@@ -1,7 +1,7 @@
+import { raceSignal } from 'race-signal'
 import { anySignal } from '../any-signal.ts'
 import type { Clock } from './clock.ts'
 import { toError } from '../errors.ts'
-import { unlessAborted } from '../unless-aborted.ts'
 
 export interface Deadline {
   readonly clock: Clock
@@ -24,7 +24,10 @@ export async function withDeadline<T>(
   const timer = clock.setTimer(timeoutMs, () => deadline.abort(timeoutError()))
   const either = signal === undefined ? deadline.signal : anySignal([signal, deadline.signal])
   try {
-    return await unlessAborted(work(either), either, () => toError(either.reason))
+    // With `then()`, the abort also wins against work that settles in its own abort listener.
+    return await raceSignal(work(either).then(), either, {
+      translateError: ({ reason }) => toError(reason),
+    })
   } finally {
     timer.cancel()
   }

@@ -1,4 +1,5 @@
 /** Turns the JSON lines of a log into lines for people. Any version may have written them. */
+import { fieldsOf, parseFields } from '../../base/json-fields.ts'
 import { EVIDENCE_REASONS } from '../../mesh/membership/core/members/event-reasons.ts'
 import type { Style, TextOutput } from '../context.ts'
 import { visible } from '../output/display-width.ts'
@@ -70,15 +71,6 @@ function memberText({ type, name, reason, evidence }: Fields): string | null {
 }
 
 function parsed(text: string): Fields | null {
-  try {
-    const entry = fieldsOf(JSON.parse(text))
-    return typeof entry['msg'] === 'string' ? entry : null
-  } catch {
-    // The caller shows the line as it is.
-    return null
-  }
-}
-
-function fieldsOf(value: unknown): Fields {
-  return typeof value === 'object' && value !== null ? (value as Fields) : {}
+  const entry = parseFields(text)
+  return typeof entry['msg'] === 'string' ? entry : null
 }

@@ -68,7 +68,7 @@ export async function startDetached(start: DetachedStart): Promise<DetachedNode>
           'ERR_START_FAILED',
           `the node (process ${pid}) is still starting after ${Math.round((nowMs - startedMs) / 1000)} s`,
           {
-            nextStep: `Read ${logFile}, and check with rdb db:measure:status whether it answers.`,
+            nextStep: `Read ${logFile}, and check with rdb status whether it answers.`,
             details: { pid, log: logFile },
           },
         )

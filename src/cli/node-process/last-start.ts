@@ -21,8 +21,7 @@ export async function lastStart(
   const last = await readStartFile(dataDir)
   if (last === null)
     throw new MeshError('ERR_NO_NODE', `no rdb command has started a node on ${dataDir}`, {
-      nextStep:
-        'Start one with rdb db:measure:start or rdb start. A node inside a program restarts with it.',
+      nextStep: 'Start one with rdb start. A node inside a program restarts with it.',
     })
   const given = OPTION_TABLE.filter(({ key }) => replaced.includes(key)).map((option) => option.env)
   const needed = last.withheld.filter((name) => !given.includes(variableOf(name)))

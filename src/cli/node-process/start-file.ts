@@ -2,6 +2,7 @@
 import { fstatSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { StartFile } from '../../node/restarts/start-file.ts'
+import { RETIRED_FLAGS } from '../../node/config/retired/options.ts'
 import { CONFIG_ENV, OPTION_TABLE } from '../../node/config/table.ts'
 import { maskPasswords } from '../../base/options/values.ts'
 
@@ -77,7 +78,8 @@ export function argsOf(
   { withSecrets = false }: { readonly withSecrets?: boolean } = {},
 ): string[] {
   const args = typeof flags['config'] === 'string' ? [`--config=${flags['config']}`] : []
-  for (const { key, flag } of OPTION_TABLE) {
+  // The node itself drops a retired flag, and logs that.
+  for (const { key, flag } of [...OPTION_TABLE, ...RETIRED_FLAGS]) {
     const given = flags[key]
     if (given === undefined || (holdsSecret(key, given) && !withSecrets)) continue
     for (const value of Array.isArray(given) ? (given as unknown[]) : [given])

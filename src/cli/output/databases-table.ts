@@ -41,8 +41,8 @@ export function databasesTable(databases: readonly DatabaseView[], output: TextO
 
 function differencesText(databases: readonly DatabaseView[], { style }: TextOutput): string {
   return databases
-    .filter(({ differences = [] }) => differences.length > 0)
-    .map(({ name, differences = [] }) => {
+    .filter(({ differences }) => differences.length > 0)
+    .map(({ name, differences }) => {
       const shown = differences
         .slice(0, differencesShown)
         .map(({ summary }) => `${style('yellow', name)}: ${visible(summary)}\n`)

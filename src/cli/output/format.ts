@@ -1,7 +1,7 @@
 /** Formats numbers, times and addresses for the text output of all commands. */
 import { formatDuration } from '../../base/core/duration-text.ts'
 
-export { formatBytes } from '../../base/byte-text.ts'
+export { default as formatBytes } from 'pretty-bytes'
 
 export function formatPercent(percent: number | null): string {
   return percent === null ? '–' : `${Math.round(percent)}%`

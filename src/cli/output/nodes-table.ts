@@ -22,7 +22,7 @@ export function nodesTable(
     `Measurement interval: ${writeDuration(pingIntervalMs)}`,
     `Thresholds: CPU ${thresholds.cpuPercent}%, memory ${thresholds.memoryPercent}%, latency ${formatDuration(thresholds.latencyMs)}`,
   ]
-  // Only followers and PostgreSQL replicas report a lag, and older nodes omit the field.
+  // Only followers and PostgreSQL replicas report a lag.
   const hasLags = nodes.some(({ lagMs }) => typeof lagMs === 'number')
   const hasForecasts = nodes.some(({ expected }) => expected !== undefined)
   const rows = nodes.map((node) => [

@@ -91,7 +91,6 @@ const transportTexts = {
   libp2p: 'libp2p (TCP, Noise, yamux)',
 } as const
 
-/** Older nodes do not report the transport. */
 function protocolLine({ transport, executedBy }: RouteReport): string {
   if (isListed(executedBy.peerId)) return 'Protocol: PostgreSQL, directly to the server'
   const over = transport === undefined ? '' : ` over ${transportTexts[transport]}`

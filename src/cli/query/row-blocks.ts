@@ -1,4 +1,6 @@
 /** Groups the rows of a result, so that a table can measure them before it draws them. */
+import { systemClock } from '../../base/time/system-clock.ts'
+import { waitAtMost } from '../../base/time/clock.ts'
 import type { QueryResult } from '../../client/types.ts'
 import type { ResultBatch } from '../../query-protocol/results/types.ts'
 
@@ -52,15 +54,6 @@ export async function* rowBlocks(
 }
 
 async function isSettledWithin(promise: Promise<unknown>, ms: number): Promise<boolean> {
-  const pause = Promise.withResolvers<boolean>()
-  const timer = setTimeout(() => pause.resolve(false), ms)
-  const settled = promise.then(
-    () => true,
-    () => true,
-  )
-  try {
-    return await Promise.race([settled, pause.promise])
-  } finally {
-    clearTimeout(timer)
-  }
+  const settled = Promise.allSettled([promise])
+  return (await waitAtMost(systemClock, ms, settled)) !== undefined
 }

@@ -1,4 +1,5 @@
 /** A shell that reads its statements from a file or a program. */
+import { raceSignal } from 'race-signal'
 import { MeshError } from '../../base/errors.ts'
 import type { CliContext } from '../context.ts'
 import { interruptible } from '../local-node.ts'
@@ -67,28 +68,18 @@ async function* linesOf(
   chunks: AsyncIterable<string>,
   signal: AbortSignal,
 ): AsyncGenerator<string, void, void> {
-  const aborted = Promise.withResolvers<never>()
-  // The signal may abort while nothing awaits this promise.
-  aborted.promise.catch(() => undefined)
-  const abort = (): void => aborted.reject(signal.reason as Error)
-
-  signal.addEventListener('abort', abort)
   const iterator = chunks[Symbol.asyncIterator]()
   let rest = ''
-  try {
-    for (;;) {
-      const { done, value } = await Promise.race([iterator.next(), aborted.promise])
-      if (done === true) break
-      const lines = `${rest}${value}`.split('\n')
-      rest = lines.pop() ?? ''
-      for (const line of lines) yield `${line}\n`
-      if (rest.length > INPUT_CHARACTERS_MAX) {
-        yield rest
-        rest = ''
-      }
+  for (;;) {
+    const { done, value } = await raceSignal(iterator.next(), signal)
+    if (done === true) break
+    const lines = `${rest}${value}`.split('\n')
+    rest = lines.pop() ?? ''
+    for (const line of lines) yield `${line}\n`
+    if (rest.length > INPUT_CHARACTERS_MAX) {
+      yield rest
+      rest = ''
     }
-    if (rest !== '') yield rest
-  } finally {
-    signal.removeEventListener('abort', abort)
   }
+  if (rest !== '') yield rest
 }

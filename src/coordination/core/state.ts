@@ -238,6 +238,6 @@ function charactersOf({ lease, holder }: Claim): number {
 }
 
 /** Compares texts by UTF-16 units, so that every voter sorts alike in any locale. */
-function compareTexts(one: string, other: string): number {
+export function compareTexts(one: string, other: string): number {
   return one < other ? -1 : one > other ? 1 : 0
 }

@@ -3,6 +3,7 @@
  * lease that the claimant keeps alive. The key that was created first holds the lease; the revision
  * of its creation is the fencing token.
  */
+import { parseJson } from '../../base/json-fields.ts'
 import type { Claim, ClaimState, LeaseHolder, LeaseView } from '../coordination.ts'
 import { EtcdRefusal, isRefusal, refused } from './errors.ts'
 import type { EtcdGateway } from './gateway.ts'
@@ -261,13 +262,9 @@ function leaseIdOf(claimId: string): string {
   return String(BigInt(`0x${claimId.slice(0, 15)}`) + 1n)
 }
 
+/** Null if another program wrote the key. */
 function readClaim({ value }: StoredKey): StoredClaim | null {
-  try {
-    return JSON.parse(value) as StoredClaim
-  } catch {
-    // Another program wrote the key.
-    return null
-  }
+  return (parseJson(value) ?? null) as StoredClaim | null
 }
 
 /** Runs a list in batches, a few at a time, and returns the results in order. */

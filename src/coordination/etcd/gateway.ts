@@ -2,11 +2,13 @@
  * Calls etcd's JSON gateway. A call moves on to the next server when one is unreachable, slow, a
  * learner or without a leader, so every call must be safe to repeat.
  */
+import type { HostPort } from '../../base/options/values.ts'
 import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { anySignal } from '../../base/any-signal.ts'
 import { hasTimedOut } from '../../base/core/time-limit.ts'
 import { MeshError } from '../../base/errors.ts'
+import { decodeSettings } from '../../base/files/settings-text.ts'
 import { type Clock, pause } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { EtcdView } from '../views.ts'
@@ -23,7 +25,7 @@ import {
 } from './errors.ts'
 import type { EtcdAnswer, EtcdHttp } from './http.ts'
 import { JsonObjects } from './json-objects.ts'
-import type { EtcdHost, EtcdTarget } from './target.ts'
+import type { EtcdTarget } from './target.ts'
 import { tlsProblemOf } from './tls.ts'
 
 /** Maximum time for one answer. */
@@ -68,7 +70,7 @@ interface GatewayDeps {
 
 export class EtcdGateway {
   readonly #deps: GatewayDeps
-  readonly #servers: readonly EtcdHost[]
+  readonly #servers: readonly HostPort[]
   /** Index of the server in use. Nodes start at different servers, to spread the load. */
   #current: number
   #token: string | null = null
@@ -225,16 +227,16 @@ export class EtcdGateway {
     }
   }
 
-  #leave(server: EtcdHost): void {
+  #leave(server: HostPort): void {
     if (this.#server === server) this.#current = (this.#current + 1) % this.#servers.length
   }
 
-  get #server(): EtcdHost {
-    return this.#servers[this.#current] as EtcdHost
+  get #server(): HostPort {
+    return this.#servers[this.#current] as HostPort
   }
 
   async #try(
-    server: EtcdHost,
+    server: HostPort,
     path: string,
     body: string,
     signal: AbortSignal,
@@ -251,7 +253,7 @@ export class EtcdGateway {
   }
 
   async #post(
-    server: EtcdHost,
+    server: HostPort,
     path: string,
     body: string,
     headers: Readonly<Record<string, string>>,
@@ -284,7 +286,7 @@ export class EtcdGateway {
     }
   }
 
-  async #headers(server: EtcdHost, signal: AbortSignal): Promise<Record<string, string>> {
+  async #headers(server: HostPort, signal: AbortSignal): Promise<Record<string, string>> {
     // Makes a server without a leader refuse at once, instead of waiting for one.
     const headers = { 'grpc-metadata-hasleader': 'true' }
     if (this.#deps.target.user === null) return headers
@@ -295,7 +297,7 @@ export class EtcdGateway {
   }
 
   /** Returns a token, or an empty string if etcd runs without authentication. */
-  async #logIn(server: EtcdHost, name: string, signal: AbortSignal): Promise<string> {
+  async #logIn(server: HostPort, name: string, signal: AbortSignal): Promise<string> {
     const { password, passwordFile } = this.#deps.target
     const body = JSON.stringify({ name, password: password ?? (await readPassword(passwordFile)) })
     try {
@@ -351,8 +353,9 @@ function resultsOf(answer: EtcdAnswer): unknown[] {
 async function readPassword(path: string | null): Promise<string> {
   if (path === null) return ''
   try {
-    return (await readFile(path, 'utf8')).trimEnd()
+    return decodeSettings(await readFile(path), path, 'ERR_NO_COORDINATION').trimEnd()
   } catch (error) {
+    if (error instanceof MeshError) throw error
     throw new MeshError('ERR_NO_COORDINATION', `the password file for etcd cannot be read`, {
       nextStep: `Create ${path}, readable for this user, or correct the option coordination.`,
       cause: error,
@@ -360,7 +363,7 @@ async function readPassword(path: string | null): Promise<string> {
   }
 }
 
-function nameOf({ host, port }: EtcdHost): string {
+function nameOf({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 

@@ -1,10 +1,11 @@
 /** Requests to one etcd server: JSON over HTTP, with connections that stay open. */
+import type { HostPort } from '../../base/options/values.ts'
 import type { Agent, IncomingMessage } from 'node:http'
 import type { Agent as HttpsAgent } from 'node:https'
 import { KeptAddresses } from '../../base/net/kept-addresses.ts'
 import { systemClock } from '../../base/time/system-clock.ts'
 import { EtcdRefusal, grpcCode } from './errors.ts'
-import type { EtcdHost, EtcdTarget } from './target.ts'
+import type { EtcdTarget } from './target.ts'
 import { readTlsFiles, tlsProblemOf } from './tls.ts'
 
 const http = process.getBuiltinModule('node:http')
@@ -20,7 +21,7 @@ export interface EtcdAnswer {
 }
 
 export interface EtcdPost {
-  readonly host: EtcdHost
+  readonly host: HostPort
   /** Path of the call in the gateway, such as `kv/txn`. */
   readonly path: string
   readonly body: string
@@ -33,7 +34,7 @@ export class EtcdHttp {
   readonly #agent: Agent
   readonly #addresses = new KeptAddresses(systemClock)
   /** The path at which each server was found to have its gateway. */
-  readonly #gatewayPaths = new Map<EtcdHost, string>()
+  readonly #gatewayPaths = new Map<HostPort, string>()
 
   private constructor(target: EtcdTarget) {
     const options = { keepAlive: true, maxSockets: connectionsMax, noDelay: true }

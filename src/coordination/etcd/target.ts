@@ -3,16 +3,12 @@
  * or `etcds://` for TLS. The parameters are `password-file`, and the files of etcdctl's options
  * `cacert`, `cert` and `key`.
  */
+import type { HostPort } from '../../base/options/values.ts'
 import { isIPv6 } from 'node:net'
 import { resolve } from 'node:path'
 
-export interface EtcdHost {
-  readonly host: string
-  readonly port: number
-}
-
 export interface EtcdTarget {
-  readonly hosts: readonly EtcdHost[]
+  readonly hosts: readonly HostPort[]
   readonly isEncrypted: boolean
   readonly user: string | null
   readonly password: string | null
@@ -80,7 +76,7 @@ function contradictionIn(target: EtcdTarget): string | null {
     : null
 }
 
-function readHost(text: string): EtcdHost | null {
+function readHost(text: string): HostPort | null {
   const [, ipv6, name, digits] = hostForm.exec(text) ?? []
   const host = ipv6 ?? name
   const port = Number(digits ?? defaultPort)

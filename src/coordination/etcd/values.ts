@@ -2,6 +2,7 @@
  * Agreed values in etcd: one key each, whose revision is the version. A key also holds the id of
  * its last change, so that a repeated change recognizes itself.
  */
+import { parseJson } from '../../base/json-fields.ts'
 import { randomBytes } from 'node:crypto'
 import { VALUE_CHARACTERS_MAX } from '../core/state.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -123,11 +124,7 @@ export class EtcdValues {
   }
 }
 
+/** Null if another program wrote the key. */
 function readValue({ value }: StoredKey): StoredValue | null {
-  try {
-    return JSON.parse(value) as StoredValue
-  } catch {
-    // Another program wrote the key.
-    return null
-  }
+  return (parseJson(value) ?? null) as StoredValue | null
 }

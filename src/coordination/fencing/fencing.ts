@@ -8,7 +8,7 @@
  * index or revision of every later claim.
  */
 import { MeshError } from '../../base/errors.ts'
-import type { Fields } from '../../base/json-fields.ts'
+import { parseFields } from '../../base/json-fields.ts'
 import type { Log } from '../../base/log.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Coordination, LeaseView } from '../coordination.ts'
@@ -148,11 +148,6 @@ function tokenOf(position: number, { offset, earlier, version }: Offsets): numbe
 
 /** A value that no node has written counts as none: the record then refuses the low tokens. */
 function readOffsets(text: string): Omit<Offsets, 'version'> {
-  const none = { offset: 0, earlier: 0 }
-  try {
-    const { offset, earlier } = JSON.parse(text) as Fields
-    return isCount(offset) && isCount(earlier) ? { offset, earlier } : none
-  } catch {
-    return none
-  }
+  const { offset, earlier } = parseFields(text)
+  return isCount(offset) && isCount(earlier) ? { offset, earlier } : { offset: 0, earlier: 0 }
 }

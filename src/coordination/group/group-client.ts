@@ -7,7 +7,7 @@ import type { Command, CommandReply } from '../core/commands.ts'
 import type { CoordinationAnswer, CoordinationRequest } from '../core/requests.ts'
 import { hasTimedOut } from '../../base/core/time-limit.ts'
 import { MeshError } from '../../base/errors.ts'
-import { type Clock, pause } from '../../base/time/clock.ts'
+import { type Clock, pause, waitAtMost } from '../../base/time/clock.ts'
 import type {
   AgreedValue,
   Claim,
@@ -168,16 +168,12 @@ export class GroupClient implements Coordination {
     if (peerId === null) return null
     const number = this.#nextNumber()
     const { promise, resolve } = Promise.withResolvers<CoordinationAnswer | null>()
-    const giveUp = (): void => resolve(null)
-    const timer = this.#deps.clock.setTimer(timeoutMs, giveUp)
-    signal.addEventListener('abort', giveUp, { once: true })
     this.#waiting.set(number, { peerId, settle: resolve })
     try {
-      return this.#deps.send(peerId, number, request) ? await promise : null
+      if (!this.#deps.send(peerId, number, request)) return null
+      return (await waitAtMost(this.#deps.clock, timeoutMs, promise, signal)) ?? null
     } finally {
       this.#waiting.delete(number)
-      signal.removeEventListener('abort', giveUp)
-      timer.cancel()
     }
   }
 

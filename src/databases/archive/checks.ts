@@ -18,7 +18,7 @@ const SILENT_MS = 30_000
 
 /**
  * Returns notes for the command that turns an archive on. A mere outage does not fail it.
- * @throws MeshError ERR_ARCHIVE if the bucket refuses
+ * @throws MeshError ERR_ARCHIVE if the bucket refuses, or the folder's parent is missing
  */
 export async function checkNewArchive(url: string): Promise<string[]> {
   const ended = new AbortController()

@@ -1,5 +1,5 @@
 /** Finds a state in an archive, and writes it as a file. It needs no node. */
-import { formatBytes } from '../../base/byte-text.ts'
+import prettyBytes from 'pretty-bytes'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import { type WriteOptions, writeState } from '../replication/backups/write-state.ts'
 import { archiveError, DamagedObject } from './archive-error.ts'
@@ -137,7 +137,7 @@ async function choose(
   if (found.length > 1) {
     const choices = found.map(
       ({ history, matches, currentMs }) =>
-        `${history.id} (${formatBytes(sizeOf(matches[0] as Manifest))}, until ${timeText(currentMs)})`,
+        `${history.id} (${prettyBytes(sizeOf(matches[0] as Manifest))}, until ${timeText(currentMs)})`,
     )
     throw archiveError(
       `${url} has several histories: ${choices.join(', ')}`,

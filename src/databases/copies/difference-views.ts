@@ -2,7 +2,6 @@
 import type { TableDifference } from './core/copy-comparison.ts'
 import { type Clock, wallOf } from '../../base/time/clock.ts'
 import type { TableDifferenceView } from '../views.ts'
-import { listText } from '../../base/list-text.ts'
 
 export function differenceView(
   { database, table, contents, sinceMs }: TableDifference,
@@ -26,11 +25,13 @@ export function contentsText(contents: TableDifferenceView['contents']): string 
   const missing = contents.filter(({ isMissing }) => isMissing).flatMap(({ nodes }) => nodes)
   const [most, ...others] = contents.filter(({ digest }) => digest !== null)
   const parts = [
-    ...(missing.length === 0 ? [] : [`is missing on ${listText(missing)}`]),
+    ...(missing.length === 0
+      ? []
+      : [`is missing on ${new Intl.ListFormat('en-GB').format(missing)}`]),
     ...(most === undefined || others.length === 0
       ? []
       : [
-          `has other rows or columns on ${listText(others.flatMap(({ nodes }) => nodes))} than on ${listText(most.nodes)}`,
+          `has other rows or columns on ${new Intl.ListFormat('en-GB').format(others.flatMap(({ nodes }) => nodes))} than on ${new Intl.ListFormat('en-GB').format(most.nodes)}`,
         ]),
   ]
   return parts.join(', and ')

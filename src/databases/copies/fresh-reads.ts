@@ -4,25 +4,22 @@
  */
 import { background } from '../../base/background.ts'
 import type { ReadLevel } from '../../base/core/consistency.ts'
-import { dropOldest, RecentMap } from '../../base/core/recent-map.ts'
+import { RecentMap } from '../../base/core/recent-map.ts'
 import { FAR_MS, SharedQuestion, type Finish } from '../../base/time/shared-question.ts'
-import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
-import { ClientRecord } from './client-record.ts'
+import { laterPosition } from '../../query-protocol/core/position.ts'
 import type { Copy } from './copy.ts'
 import { Gate, type StandingDemand } from './gate.ts'
 import { LagWaits } from './lag-waits.ts'
 import { LevelChecks } from './level-checks.ts'
 import { LevelPeers } from './level-peers.ts'
+import { Outage, type OutageDeps } from './outage/outage.ts'
 import { ReadPositions, type ReadPositionsDeps } from './read-positions.ts'
 import { ReplicaProgress } from './replica-progress.ts'
-import { SeenStates } from './seen-states.ts'
 import { SilentReplicas } from './silent-replicas.ts'
 import { SynchronousStandbys } from './synchronous-standbys.ts'
 import { WriteReceipts } from './write-receipts.ts'
 
-/** While the primary is down, reads wait at most this long for the replicas' log positions. */
-const ANSWER_MS = 1_000
-const USED_MAX = 64
+const CHECKS_MAX = 64
 /**
  * Timeout for a shared check that a peer has caught up. It should never be reached, because each
  * request within the check has its own timeout.
@@ -35,8 +32,7 @@ const CHECK_MS = 5_000
 const HOPELESS_LAG_MS = 2_000
 
 export interface FreshReadsDeps extends ReadPositionsDeps {
-  /** Whether this node has restarted, and has not seen a primary since. */
-  readonly hasRestarted?: () => boolean
+  readonly outage: Pick<OutageDeps, 'database' | 'way' | 'ownCopies' | 'census' | 'askMember'>
   /** The current primary or, if no primary answers, the last copy that answered as the primary. */
   readonly primaryCopy?: () => Copy | null
   /** Whether this host is short of CPU. */
@@ -63,28 +59,32 @@ export class FreshReads {
   readonly standbys: SynchronousStandbys
   readonly receipts: WriteReceipts
   readonly levelChecks: LevelChecks
-  readonly #seen: SeenStates
+  readonly outage: Outage
   readonly #lagWaits: LagWaits
   readonly #levelPeers: LevelPeers
-  readonly #clients = new WeakMap<object, ClientRecord>()
-  readonly #ofReplicas: SharedQuestion<unknown>
-  /** The replicas that reads at the consistency level `latest` have been sent to. */
-  readonly #used = new Set<string>()
-  /** Replicas that were used for `latest` reads, but gave no position after the primary failed. */
-  readonly #silent = new Set<string>()
   /**
    * By peer: the check that the peer has caught up with the local replica. Reads that are forwarded
    * to that peer share the check.
    */
-  readonly #checks = new RecentMap<string, SharedQuestion<string>>(USED_MAX)
-  #hasCompared = false
+  readonly #checks = new RecentMap<string, SharedQuestion<string>>(CHECKS_MAX)
   /** Whether reads leave the local copy because it is slow or sick. Routing sets this. */
   isLocalInDoubt = (): boolean => false
 
   constructor(deps: FreshReadsDeps) {
     this.#deps = deps
-    this.positions = new ReadPositions(deps)
-    const { copies, clock } = deps
+    const { copies, self, isPrimaryUp, clock } = deps
+    this.outage = new Outage({
+      ...deps.outage,
+      self,
+      isSuperseded: (position) => this.positions.isSuperseded(position),
+      lagsBehindLivePrimary: (peerId) => isPrimaryUp() && this.isBehind(peerId),
+      clock,
+    })
+    this.positions = new ReadPositions({
+      ...deps,
+      onAnswered: () => this.outage.handleReached(),
+      onLate: () => this.outage.prepare(),
+    })
     this.silence = new SilentReplicas({ ...deps, copyAt: (peerId) => copies.copyAt(peerId) })
     const ask = async (peerId: string, position: string): Promise<boolean | null> => {
       const copy = copies.copyAt(peerId)
@@ -117,14 +117,6 @@ export class FreshReads {
       askCommitted: () => this.positions.sample(),
       reachesHere: async (position) => (await deps.local()?.reaches(position)) === true,
     })
-    this.#seen = new SeenStates({
-      ask: async (peerId, position) => (await ask(peerId, position)) === true,
-      positionAt,
-      askCommitted: () => new Promise(deps.askCommitted),
-      isSuperseded: (position) => this.positions.isSuperseded(position),
-      isStarved: deps.isStarved,
-      clock,
-    })
     this.gate = new Gate({ reads: this, copyAt: (peerId) => copies.copyAt(peerId), clock })
     this.standbys = new SynchronousStandbys({
       primary: () => {
@@ -132,20 +124,11 @@ export class FreshReads {
         return copy?.engineKind === 'postgres' ? copy : null
       },
       nearestReplica: () => deps.nearestReplica?.() ?? null,
-      isPrimaryFar: () => this.positions.isPrimaryFar,
       clock,
     })
     this.receipts = new WriteReceipts({
       history: () => this.history,
       ask: () => this.lasting(this.positions.written()),
-      clock,
-    })
-    this.#ofReplicas = new SharedQuestion<unknown>({
-      ask: () => {
-        const all = new Set([...copies.listed.map(({ address }) => address), ...this.#used])
-        return Promise.all([...all].map((peerId) => this.#raiseFloor(peerId)))
-      },
-      timeoutMs: ANSWER_MS,
       clock,
     })
   }
@@ -170,12 +153,13 @@ export class FreshReads {
    * server. Empty if the copy may answer as it is; null if a server must be asked.
    */
   knownRequiredAt(peerId: string, level: ReadLevel): string | null {
-    const { copies, isPrimaryUp } = this.#deps
+    const { copies } = this.#deps
     const copy = copies.copyAt(peerId)
     if (!copies.isReplicated || copy?.isPrimary === true) return ''
-    if (copy?.hasPositions === true) return this.positions.known(peerId, level)
-    const demanded = level === 'latest' && !isPrimaryUp() ? 'node' : level
-    return this.positions.known(peerId, demanded) === '' ? '' : null
+    // As when the source is down, the follower has the last data that anybody can give.
+    if (level !== 'strong' && copy?.engine?.failover?.isSourceEmptied?.() === true) return ''
+    const known = this.positions.known(peerId, level)
+    return known === '' || copy?.hasPositions === true ? known : null
   }
 
   /**
@@ -185,12 +169,22 @@ export class FreshReads {
   async requiredAt(peerId: string, level: ReadLevel): Promise<string | null> {
     const known = this.knownRequiredAt(peerId, level)
     if (known !== null || this.#deps.copies.copyAt(peerId)?.hasPositions !== true) return known
-    const position =
+    if (level === 'latest') {
+      const position = this.outage.isUnreached ? null : await this.positions.required(peerId, level)
+      return position ?? (await this.#withoutPrimary(peerId))
+    }
+    return (
       (this.#sparesLocal(peerId, level) ? await this.#ifLevel(peerId) : null) ??
       (await this.#required(peerId, level))
-    return position !== null && level === 'latest' && this.#needsFloor(peerId)
-      ? await this.#withFloor(peerId, position)
-      : position
+    )
+  }
+
+  /** The same at the default level, after the primary has given this node no position. */
+  async #withoutPrimary(peerId: string): Promise<string | null> {
+    const { primary, isPrimaryUp } = this.#deps
+    // Such a primary tells nobody a position, and answers the read itself.
+    if (primary() === null && isPrimaryUp()) return null
+    return await this.outage.requiredAt(peerId)
   }
 
   /**
@@ -235,7 +229,8 @@ export class FreshReads {
    * host has to save CPU. This node's own check would double what forwarding costs it.
    */
   mayDelegate(peerId: string, level: ReadLevel): boolean {
-    if (!this.#leavesLocalReplica(peerId, level) || this.positions.isPrimaryFar) return false
+    if (level === 'eventual' || !this.#leavesLocalReplica(peerId, 'node')) return false
+    if (this.positions.isPrimaryFar || this.outage.isUnreached) return false
     const savesCpu = this.#deps.isPressed?.() === true || this.#deps.isStarved?.() === true
     if (!savesCpu || this.isLagging(peerId)) return false
     return this.levelChecks.mayDelegate(peerId)
@@ -297,10 +292,10 @@ export class FreshReads {
       return this.#sharesCheck(peerId, level)
         ? this.#checkAt(peerId).whenAnswered(finish)
         : waitFor(this.requiredAt(peerId, level))
+    if (this.outage.isUnreached) return waitFor(this.requiredAt(peerId, level))
     this.positions.whenCommitted((position) => {
-      if (position === null) waitFor(this.requiredAt(peerId, level))
-      else if (level === 'latest' && this.#needsFloor(peerId))
-        waitFor(this.#withFloor(peerId, position))
+      if (position === null)
+        waitFor(level === 'latest' ? this.#withoutPrimary(peerId) : this.requiredAt(peerId, level))
       else if (this.progress.hasReached(peerId, position)) finish(position)
       else waitFor(Promise.resolve(position))
     })
@@ -339,38 +334,6 @@ export class FreshReads {
   }
 
   /**
-   * Whether the primary is down, so that a read at the level `latest` needs a "floor": a position
-   * that covers the primary's last reported position and all that any replica may have shown. Also
-   * records `peerId` as used, so that its position is included in later floors.
-   */
-  #needsFloor(peerId: string): boolean {
-    dropOldest(this.#used.add(peerId), USED_MAX)
-    if (!this.#deps.isPrimaryUp()) return true
-    if (this.#silent.size > 0) this.#silent.clear()
-    return false
-  }
-
-  async #withFloor(peerId: string, position: string): Promise<string> {
-    const { copies } = this.#deps
-    await this.#ofReplicas.ask()
-    if (copies.copyAt(peerId)?.engineKind !== 'postgres') return position
-    const floor = this.positions.lastOfPrimary
-    return this.positions.isSuperseded(floor) ? position : laterPosition(position, floor)
-  }
-
-  async #raiseFloor(peerId: string): Promise<void> {
-    const { positions } = this
-    const copy = this.#deps.copies.copyAt(peerId)
-    const replayed = (copy?.ready === true ? await copy.shown() : null) ?? ''
-    if (replayed !== '') this.#silent.delete(peerId)
-    // Stop asking a replica that gave no position, because waiting for it would delay every read.
-    else if (this.#used.delete(peerId)) dropOldest(this.#silent.add(peerId), USED_MAX)
-    const floor = positions.lastOfPrimary
-    if (floor === '' ? !positions.isSuperseded(replayed) : isSameTimeline(floor, replayed))
-      positions.lastOfPrimary = laterPosition(floor, replayed)
-  }
-
-  /**
    * Invalidates cached log positions when the database's copies or settings change. The primary may
    * have crashed or been replaced, and may then reuse the unsent positions at the end of its log.
    */
@@ -389,103 +352,14 @@ export class FreshReads {
    */
   forget(peerId: string): void {
     this.progress.forget(peerId)
-    this.#seen.forget(peerId)
     this.#lagWaits.forget(peerId)
-    if (!this.#used.has(peerId) || !this.#deps.isPrimaryUp()) return
-    // Stop tracking the replica, and ask the primary: its position covers all the replica has
-    // shown.
-    this.#used.delete(peerId)
-    this.positions.handleSeen()
   }
 
   stop(): void {
     this.positions.stop()
-    this.#seen.stop()
+    this.outage.stop()
     this.#lagWaits.stop()
     this.receipts.stop()
-  }
-
-  /**
-   * Whether the primary is down and this node cannot tell which commits earlier reads have seen at
-   * other copies. A read at `peerId` may then return older data than they did.
-   */
-  hasLostSightAt(peerId: string): boolean {
-    const isOtherSilent = this.#silent.size > Number(this.#silent.has(peerId))
-    const isUnknown = this.positions.hasUncovered || isOtherSilent || this.#ofReplicas.isOverdue
-    return (isUnknown || this.#deps.hasRestarted?.() === true) && !this.#deps.isPrimaryUp()
-  }
-
-  /**
-   * Returns the record of what a client connection has written and read. All queries without a
-   * connection share one record.
-   */
-  recordOf(connection: object = this): ClientRecord {
-    let record = this.#clients.get(connection)
-    if (record === undefined) this.#clients.set(connection, (record = new ClientRecord()))
-    return record
-  }
-
-  /**
-   * Call it once after this node restarts, when a remote primary first answers. The primary's
-   * position then stands in for whatever clients read before the restart.
-   */
-  handleRestart(): void {
-    this.#seen.handleRestart()
-    if (this.#deps.local() === null) this.positions.handleSeen()
-  }
-
-  /** Notes in a client's record that the client may have read data before this node restarted. */
-  inherit(client: ClientRecord): void {
-    this.#seen.inherit(client)
-  }
-
-  /**
-   * Records that a copy has answered a client's read. Call it before the client gets the result.
-   */
-  handleRead(client: ClientRecord, peerId: string): void {
-    const { self, copies, local } = this.#deps
-    // Fetch the peers' positions in advance only if `lacksSeen` will need them. At a node without a
-    // copy, it needs them only for reads whose hints rule out the primary.
-    this.#seen.asksAhead = this.#hasCompared || local() !== null
-    // Reads at the local copy need no record: a forwarded read must see that copy's state anyway.
-    if (peerId !== self.peerId && copies.copyAt(peerId)?.hasPositions === true)
-      this.#seen.handleRead(client, peerId)
-  }
-
-  /**
-   * Whether a copy may lack commits that the client has already seen at other copies. Returns null
-   * instead of a promise if the copy is known to lack none.
-   */
-  lacksSeen(client: ClientRecord, peerId: string, level: ReadLevel): Promise<boolean> | null {
-    if (this.#deps.copies.copyAt(peerId)?.isPrimary === true) return this.primaryLacksSeen(client)
-    if (level === 'strong' || (level === 'latest' && this.#deps.isPrimaryUp())) return null
-    if (level !== 'latest') this.#hasCompared = true
-    if (this.#seen.isKnownAt(client, peerId)) return null
-    return this.#seen.isMissingAt(client, peerId)
-  }
-
-  /**
-   * Whether the primary may still hide commits that the client has seen at a replica; null if it
-   * surely does not. The primary shows a commit only after its synchronous standbys confirm it.
-   */
-  primaryLacksSeen(client: ClientRecord): Promise<boolean> | null {
-    if (!client.hasReadAtReplica) return null
-    client.hasReadAtReplica = false
-    return this.standbys.mayHideCommits()
-  }
-
-  /** Whether a `latest` read at a copy may see less than an earlier one. */
-  async mayGoBackAt(peerId: string): Promise<boolean> {
-    const { copies, isPrimaryUp } = this.#deps
-    const copy = copies.copyAt(peerId)
-    if (!copies.isReplicated || copy?.isPrimary !== false || isPrimaryUp()) return false
-    if (this.hasLostSightAt(peerId)) return true
-    if (copy.engineKind === 'postgres') return false
-    // Reads at a follower (a copy that the mesh itself replicates) do not wait for the last known
-    // position, because a follower cannot catch up while its source is down. So check it here.
-    const floor = this.positions.lastOfPrimary
-    if (this.progress.hasReached(peerId, floor)) return false
-    return this.progress.isLagging(peerId) || !(await this.reaches(peerId, floor))
   }
 
   /** Whether the copy at `peerId` has replicated up to `position`, or does after a short wait. */
@@ -503,6 +377,12 @@ export class FreshReads {
     const { progress } = this
     if (progress.hasReached(peerId, position) || !this.isLagging(peerId)) return false
     return !(await progress.glance(peerId, position))
+  }
+
+  /** Whether a copy that still counts as up has stopped answering, so that reads avoid it. */
+  isFrozen(peerId: string): boolean {
+    const isPrimary = this.outage.isDown && peerId === this.#deps.primary()?.peerId
+    return isPrimary ? this.#deps.isPrimaryUp() : this.silence.isSilent(peerId)
   }
 
   /**

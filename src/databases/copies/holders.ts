@@ -9,7 +9,6 @@ type HoldersDeps = Pick<DatabaseDeps, 'members' | 'clock'> & { readonly database
 export class Holders {
   readonly #deps: HoldersDeps
   readonly #peerIds = new Set<string>()
-  readonly #older = new Set<string>()
   /** The holders that left in order to restart. */
   readonly #returning = new Map<string, ExpectedReturn>()
 
@@ -21,20 +20,12 @@ export class Holders {
     return this.#peerIds
   }
 
-  /** Whether a holder has a version before 0.5. */
-  get hasOlder(): boolean {
-    return this.#older.size > 0
-  }
-
-  add({ peerId, softwareVersion }: MemberRecord): void {
+  add({ peerId }: MemberRecord): void {
     this.#peerIds.add(peerId)
-    if (/^0\.[0-4]\./.test(softwareVersion)) this.#older.add(peerId)
-    else this.#older.delete(peerId)
   }
 
   /** Returns whether the member was a holder. Its return may still be expected. */
   remove(peerId: string): boolean {
-    this.#older.delete(peerId)
     return this.#peerIds.delete(peerId)
   }
 

@@ -1,11 +1,18 @@
 import type { CommitQuestion, Commits } from '../../engines/postgres/commits/recent-commits.ts'
 import type { StandbysAnswer } from '../../engines/postgres/commits/standbys.ts'
-import { passwordOf, rolesMismatch } from '../../engines/postgres/connections/role-login.ts'
+import { passwordOf } from '../../engines/postgres/connections/role-login.ts'
 import type { DefaultsSource } from '../../engines/postgres/defaults/server-defaults.ts'
 import type { ServerLink } from '../../engines/postgres/links/server-link.ts'
 import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
 import type { DatabaseDeps } from '../database-deps.ts'
-import { decodeDefaults, decodeStamp, DEFAULTS, DEFAULTS_STAMP } from '../writer/wire/defaults.ts'
+import {
+  CARRY,
+  decodeDefaults,
+  decodeStamp,
+  DEFAULTS,
+  DEFAULTS_STAMP,
+  encodeSettingsQuestion,
+} from '../writer/wire/defaults.ts'
 import { decodeStandbys, FATE, OPEN, STALENESS, STANDBYS } from '../writer/wire/position.ts'
 import type { Writer } from '../writer/writer.ts'
 import { NO_SETTINGS, type Borrowing, type Copy, type Fate } from './copy.ts'
@@ -63,7 +70,9 @@ export class PeerCopy implements Copy {
     const question = DEFAULTS_STAMP + (offer.server?.report?.startedUs ?? '')
     return {
       stamp: async () => decodeStamp((await this.#ask(question)) ?? ''),
-      read: async () => decodeDefaults((await this.#ask(DEFAULTS)) ?? ''),
+      read: async (names) =>
+        decodeDefaults((await this.#ask(encodeSettingsQuestion(DEFAULTS, names))) ?? ''),
+      carry: async (names) => (await this.#ask(encodeSettingsQuestion(CARRY, names))) === CARRY,
     }
   }
 
@@ -81,17 +90,11 @@ export class PeerCopy implements Copy {
 
   async fateOf(position: string): Promise<Fate> {
     const answer = await this.#ask(FATE + position)
-    if (answer !== '') return answer === 'there' || answer === 'lost' ? answer : 'unknown'
-    // An older node only says whether it has the position, which a primary has unless it is lost.
-    const reached = this.isPrimary ? await this.#ask(position) : null
-    if (reached === position) return 'there'
-    return reached === '-' && this.ready ? 'lost' : 'unknown'
+    return answer === 'there' || answer === 'lost' ? answer : 'unknown'
   }
 
   async measureStaleness(limitMs: number): Promise<number | null> {
     const answer = await this.#ask(STALENESS + String(Math.floor(Math.min(limitMs, 1e12))))
-    // An older node only reports its lag.
-    if (answer === '') return this.lagMs
     return /^\d{1,15}$/.test(answer ?? '') ? Number(answer) : null
   }
 
@@ -99,10 +102,8 @@ export class PeerCopy implements Copy {
     return decodeStandbys((await this.#ask(STANDBYS)) ?? '')
   }
 
-  /** A node before 0.9 gives an empty answer, which only shows that it runs. */
   async opensFile(): Promise<boolean> {
-    const answer = await this.#ask(OPEN)
-    return answer === OPEN || answer === ''
+    return (await this.#ask(OPEN)) === OPEN
   }
 
   #ask(about: string): Promise<string | null> {
@@ -128,11 +129,6 @@ export class PeerCopy implements Copy {
 
   async lend({ receiver, signal, ...asked }: Borrowing): Promise<ServerLink> {
     const { role } = asked
-    // A password goes only to a node that has announced that it logs in with it.
-    if (role !== undefined && this.offer?.hasServerRoles !== true) {
-      const name = this.#deps.members.member(this.#peerId)?.signed.record.name
-      throw rolesMismatch(this.#database, name ?? this.#peerId, true)
-    }
     // Only the local server may let a client in without a password.
     if (role !== undefined && role.keys === undefined) passwordOf(role)
     return await this.#deps.tunnels.take(this.#peerId, asked, receiver, signal)

@@ -9,13 +9,17 @@ import type { DatabaseDeps } from '../database-deps.ts'
 import type { ListedServer } from '../listed/listed-server.ts'
 import type { LocalCopy } from '../local/local-copy.ts'
 import type { Writer } from '../writer/writer.ts'
+import { decodeSighting, SIGHTING } from '../writer/wire/position.ts'
 import type { Copy } from './copy.ts'
+import type { PrimaryWay } from './outage/outage.ts'
+import type { Sighting } from './outage/verdict.ts'
 import type { RemoteCopy } from './remote-copies.ts'
 
 /** The part of a `Database` that is needed to find its primary. */
 interface Copies {
   readonly name: string
   readonly local: LocalCopy | null
+  readonly listed: readonly ListedServer[]
   readonly listedPrimary: ListedServer | null
   readonly primary: PrimaryInUse | null
   readonly cluster: string | null
@@ -59,7 +63,30 @@ export class PrimaryQuestions {
     const peerId = this.answering() ?? this.#writer.inUse?.peerId
     if (peerId === undefined || peerId === this.#deps.self.peerId) return false
     const listed = this.#copies.listedAt(peerId)
-    return !(listed?.isRefusing ?? this.#deps.hasStopped?.(peerId) ?? false)
+    return (listed?.isRefusing ?? this.#deps.hasStopped?.(peerId) ?? false) === false
+  }
+
+  /** Null if the mesh has never had a primary of the database. */
+  way(): PrimaryWay | null {
+    const place = this.answering() ?? this.#copies.primary?.peerId
+    if (place === undefined) return null
+    const { self, hasStopped } = this.#deps
+    const own = place === self.peerId ? this.#copies.local : this.#copies.listedAt(place)
+    const ask = async (): Promise<string | null> =>
+      (await this.#copies.copyAt(place)?.committed()) ?? null
+    const state = (): Sighting['primary'] => {
+      if (own === undefined) return hasStopped?.(place) === true ? 'stopped' : 'silent'
+      if (own?.ready === true && own.isSource) return 'up'
+      return own?.postgres?.watch.state.isStopped === true ? 'stopped' : 'silent'
+    }
+    const isOwn = place === self.peerId && own?.engine.mayBeReplaced !== true
+    return { place, isOwn, ask, state }
+  }
+
+  /** Implements `OutageDeps.askMember`. */
+  async sightingAt(peerId: string): Promise<Sighting | 'unknown' | null> {
+    const answer = (await this.#deps.askAbout?.(peerId, this.#copies.name, SIGHTING)) ?? null
+    return answer === null ? null : (decodeSighting(answer) ?? 'unknown')
   }
 
   async commitsFor(question: CommitQuestion): Promise<Commits | null> {
@@ -73,6 +100,25 @@ export class PrimaryQuestions {
   defaults(): DefaultsSource | null {
     const peerId = this.answering()
     return peerId === undefined ? null : (this.#copies.copyAt(peerId)?.defaults ?? null)
+  }
+
+  /** The same for the replicas that answer and follow that primary, by their places. */
+  replicaDefaults(): Map<string, DefaultsSource> {
+    const copies = this.#copies
+    const places = [
+      this.#deps.self.peerId,
+      ...copies.listed.map(({ address }) => address),
+      ...copies
+        .candidates()
+        .flatMap(({ peerId, member }) => (member.state === 'alive' ? peerId : [])),
+    ]
+    return new Map(
+      (copies.cluster === null ? places : []).flatMap((place) => {
+        const copy = copies.copyAt(place)
+        const defaults = copy?.ready === true && !copy.isPrimary ? copy.defaults : null
+        return defaults === null ? [] : [[place, defaults] as const]
+      }),
+    )
   }
 
   /** Finds the position of the primary's last commit; null if that is the local copy. */

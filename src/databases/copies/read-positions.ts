@@ -9,8 +9,8 @@
  * The response to a write at a distant primary may include its position, which saves that request.
  */
 import { background } from '../../base/background.ts'
-import type { Consistency, ReadLevel } from '../../base/core/consistency.ts'
-import { pause, waitAtMost, type Clock, type Timer } from '../../base/time/clock.ts'
+import type { ReadLevel } from '../../base/core/consistency.ts'
+import { waitAtMost, type Clock, type Timer } from '../../base/time/clock.ts'
 import { FAR_MS, SharedQuestion, type Finish } from '../../base/time/shared-question.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import { isAtOrBefore, laterPosition, readPosition } from '../../query-protocol/core/position.ts'
@@ -39,14 +39,10 @@ const BROUGHT_WITHIN_MS = 20
 
 /** A primary that hangs is found to be down within this time. */
 export const SILENT_PRIMARY_MS = 6_000
-const ASK_AGAIN_MS = 50
+/** When the primary is this late, the node begins to ask the other members. */
+const LATE_MS = 200
 /** Weight of the newest sample in the mean number of reads waiting for the primary's position. */
 const LATEST_WEIGHT = 1 / 16
-
-/** Returns the user-facing name of a consistency level: the internal `latest` shows as `strong`. */
-export function shownLevel(level: ReadLevel): Consistency {
-  return level === 'latest' ? 'strong' : level
-}
 
 export interface ReadPositionsDeps {
   readonly self: { readonly peerId: string }
@@ -54,12 +50,13 @@ export interface ReadPositionsDeps {
   readonly primary: () => PrimaryInUse | null
   /** Whether the primary, or the source of data files, is known to answer. */
   readonly isPrimaryUp: () => boolean
-  /** Whether the primary has become a follower, and its successor is not known yet. */
-  readonly isHandingOver?: () => boolean
   /** Asks a primary that is not the local copy for its last commit's position. */
   readonly askCommitted: (finish: Finish<string>) => void
   /** The shortest recent round trip to the primary; 0 if it is not known. */
   readonly roundTripMs?: () => number
+  readonly onAnswered?: () => void
+  /** Called while reads wait for an answer of the primary that is late. */
+  readonly onLate?: () => void
   readonly defer?: ((callback: () => void) => void) | undefined
   readonly clock: Clock
 }
@@ -68,23 +65,15 @@ export class ReadPositions {
   readonly #deps: ReadPositionsDeps
   readonly #ofLocal: SharedQuestion<string>
   readonly #ofPrimary: SharedQuestion<string>
-  /**
-   * The latest known log position of the primary; empty at first. While the primary is down,
-   * fresh-reads.ts raises it to the replicas' positions.
-   */
+  /** The latest known log position of the primary; empty at first. */
   lastOfPrimary = ''
   /** The number of reads that wait for the primary's position: now, and the mean per request. */
   readonly waiting = { now: 0, mean: 0 }
   /**
-   * `seen` counts the reads that the primary has answered. `covered` counts those whose data is
-   * known to be at or before the position `lastOfPrimary`.
+   * Counts the reads at the primary that may have written by calling a function. `position` covers
+   * the first `covered` of them.
    */
-  readonly #reads = { seen: 0, covered: 0 }
-  /**
-   * The number of the last read at the primary that may have written by calling a function, and a
-   * log position that covers that read once the primary has been asked.
-   */
-  readonly #hidden = { read: 0, position: '' }
+  readonly #hidden = { reads: 0, covered: 0, position: '' }
   #writes = 0
   /** The position that covers the first `writes` writes; empty before the first one. */
   #covered = { writes: 0, position: '' }
@@ -100,9 +89,8 @@ export class ReadPositions {
   readonly #questions = { asked: 0, answered: 0, earlier: 0 }
   /** When a read last depended on the primary: it waited for its log position, or ran there. */
   #waitedAtMs = -Infinity
-  /** The timeline of the last primary that stepped down, and until when reads await a successor. */
-  #handover = { timeline: 0, untilMs: -Infinity }
   #timer: Timer | null = null
+  #lateTimer: Timer | null = null
   /** Caches the last position that `isSuperseded` parsed, since the same one is checked often. */
   #parsed = { text: '', position: readPosition('') }
   /** The end of the current second, and the number of position requests scheduled in it. */
@@ -134,10 +122,10 @@ export class ReadPositions {
   }
 
   /** Call it when the primary has answered a read, before the client gets the result. */
-  handleSeen(mayHaveWritten = false): void {
-    this.#reads.seen++
-    if (mayHaveWritten) this.#hidden.read = this.#reads.seen
+  handleReadAtPrimary(mayHaveWritten = false): void {
     this.#waitedAtMs = this.#deps.clock.nowMs()
+    if (!mayHaveWritten) return
+    this.#hidden.reads++
     this.#askSoon()
   }
 
@@ -155,16 +143,12 @@ export class ReadPositions {
     return this.#questions.answered > this.#questions.earlier ? this.lastOfPrimary : ''
   }
 
-  /** Whether a client may have seen commits beyond `lastOfPrimary` at the primary. */
-  get hasUncovered(): boolean {
-    return this.#reads.covered < this.#reads.seen
-  }
-
   #askSoon(): void {
     this.#timer ??= this.#deps.clock.setTimer(this.#nextDelayMs(), () => {
       this.#timer = null
       const mayBeGone = this.currentOfPrimary === '' && this.#covered.position !== ''
-      if (this.#isOutdated() || this.hasUncovered || mayBeGone) background(this.#ofPrimary.ask())
+      const mayHide = this.#hidden.covered < this.#hidden.reads
+      if (this.#isOutdated() || mayHide || mayBeGone) background(this.#ofPrimary.ask())
     })
   }
 
@@ -243,6 +227,7 @@ export class ReadPositions {
       this.waiting.now--
       finish(position)
     })
+    if (this.#lateTimer === null) this.#watchQuestions()
   }
 
   /**
@@ -252,7 +237,6 @@ export class ReadPositions {
    */
   async required(peerId: string, consistency: ReadLevel): Promise<string | null> {
     if (consistency === 'eventual') return ''
-    if (consistency === 'latest') return await this.#latest(peerId)
     if (this.needsPrimary(peerId, consistency)) return await this.#waitForPrimary()
     const leavesLocal = this.#leavesLocal(peerId)
     const [written, local] = await Promise.all([
@@ -312,41 +296,19 @@ export class ReadPositions {
 
   stop(): void {
     this.#timer?.cancel()
+    this.#lateTimer?.cancel()
   }
 
-  /**
-   * Returns the position for a read at the level `latest`, which is that of the primary. If the
-   * primary does not respond, it may be busy or down, so this retries for up to 6 s. Once the
-   * primary is known to be down, the level `node` applies. Returns null if the position stays
-   * unknown.
-   */
-  async #latest(peerId: string): Promise<string | null> {
-    const { clock, isPrimaryUp } = this.#deps
-    const untilMs = clock.nowMs() + SILENT_PRIMARY_MS
-    for (;;) {
-      const askedMs = clock.nowMs()
-      const position = await this.#waitForPrimary()
-      if (position !== null) return position
-      const isMoving = this.#awaitsSuccessor()
-      if (!isMoving && !isPrimaryUp()) return await this.required(peerId, 'node')
-      const isSilent = this.#ofPrimary.isOverdue || clock.nowMs() - askedMs > ASK_AGAIN_MS
-      if (!(isSilent || isMoving) || clock.nowMs() >= untilMs) return null
-      await pause(clock, ASK_AGAIN_MS)
-    }
-  }
-
-  /**
-   * Whether reads should still wait for a new primary after the old one has stepped down. The new
-   * primary may accept writes before this node learns of it. If none appears within 6 s, the
-   * primary counts as down.
-   */
-  #awaitsSuccessor(): boolean {
-    const { isHandingOver, primary, clock } = this.#deps
-    if (isHandingOver?.() !== true) return false
-    const timeline = primary()?.timeline ?? 0
-    if (this.#handover.timeline !== timeline)
-      this.#handover = { timeline, untilMs: clock.nowMs() + SILENT_PRIMARY_MS }
-    return clock.nowMs() < this.#handover.untilMs
+  /** One timer serves many questions, since nearly all are answered long before it fires. */
+  #watchQuestions(): void {
+    const { clock, onLate, roundTripMs } = this.#deps
+    const { asked } = this.#questions
+    this.#lateTimer = clock.setTimer(LATE_MS + 2 * (roundTripMs?.() ?? 0), () => {
+      this.#lateTimer = null
+      if (this.waiting.now === 0) return
+      if (this.#questions.answered < asked) onLate?.()
+      else this.#watchQuestions()
+    })
   }
 
   #waitForPrimary(): Promise<string | null> {
@@ -371,9 +333,9 @@ export class ReadPositions {
    */
   #ofWrites(): string | null {
     if (this.#isOutdated()) return null
-    const { read, position } = this.#hidden
-    if (read === 0 || !this.#deps.isPrimaryUp()) return this.#covered.position
-    if (this.#reads.covered < read || this.isSuperseded(position)) return null
+    const { reads, covered, position } = this.#hidden
+    if (reads === 0 || !this.#deps.isPrimaryUp()) return this.#covered.position
+    if (covered < reads || this.isSuperseded(position)) return null
     return laterPosition(this.#covered.position, position)
   }
 
@@ -385,18 +347,19 @@ export class ReadPositions {
     const writes = this.#writes
     const brought = this.#brought
     const number = ++this.#questions.asked
-    const { seen } = this.#reads
+    const hidden = this.#hidden
+    const { reads } = hidden
     this.waiting.mean += (this.waiting.now - this.waiting.mean) * LATEST_WEIGHT
     const take: Finish<string> = (position) => {
       // Do not store this position if the response to a later request has already arrived.
       if (position === null || number < this.#questions.answered) return finish(position)
       this.#questions.answered = number
       this.lastOfPrimary = position
+      this.#deps.onAnswered?.()
       const isReplaced = (known: string): boolean =>
         this.isSuperseded(known) || (known !== position && isAtOrBefore(position, known))
-      if (this.#reads.covered < this.#hidden.read || isReplaced(this.#hidden.position))
-        this.#hidden.position = position
-      this.#reads.covered = seen
+      if (hidden.covered < hidden.reads || isReplaced(hidden.position)) hidden.position = position
+      hidden.covered = reads
       // Keep the cached position only if a write has delivered a position since this request was
       // sent. Only such a write can be later than the primary's response.
       const since = brought === this.#brought ? '' : this.#covered.position

@@ -1,8 +1,4 @@
-/**
- * What follows from a PostgreSQL primary's synchronous standbys. While a commit waits for them,
- * other replicas may show it before the primary does. And a failover keeps just the part of the log
- * that they have confirmed.
- */
+/** A failover keeps just the part of a PostgreSQL log that synchronous standbys have confirmed. */
 import { background } from '../../base/background.ts'
 import { pause, waitAtMost, type Clock } from '../../base/time/clock.ts'
 import { SharedQuestion } from '../../base/time/shared-question.ts'
@@ -10,8 +6,8 @@ import type { StandbysAnswer } from '../../engines/postgres/commits/standbys.ts'
 import { isAtOrBefore, readPosition } from '../../query-protocol/core/position.ts'
 import type { Copy } from './copy.ts'
 
-/** An answer serves this long; one that names no standby is then renewed in the background. */
-const VALID_MS = { synchronous: 100, none: 1_000 }
+/** The answer that there are none serves this long, and is then renewed in the background. */
+const VALID_MS = 1_000
 const ANSWER_MS = 1_000
 /** A healthy standby confirms within its round trip, for which the commit has waited as well. */
 const CONFIRM_MS = 500
@@ -20,7 +16,6 @@ export interface SynchronousStandbysDeps {
   /** Null unless a PostgreSQL primary is known. */
   readonly primary: () => Copy | null
   readonly nearestReplica: () => Copy | null
-  readonly isPrimaryFar: () => boolean
   readonly clock: Clock
 }
 
@@ -29,8 +24,6 @@ export class SynchronousStandbys {
   readonly #question: SharedQuestion<StandbysAnswer>
   /** The primary's last answer about its standbys; null before the first of this epoch. */
   #last: { readonly answer: StandbysAnswer; readonly atMs: number } | null = null
-  /** Whether the primary had synchronous standbys when it last answered, in whatever epoch. */
-  wasSynchronous = false
 
   constructor(deps: SynchronousStandbysDeps) {
     const { primary, clock } = deps
@@ -39,7 +32,6 @@ export class SynchronousStandbys {
       ask: async () => (await primary()?.standbys()) ?? null,
       onAnswer: (answer) => {
         this.#last = { answer: answer ?? 'none', atMs: clock.nowMs() }
-        if (answer !== null) this.wasSynchronous = answer !== 'none'
       },
       timeoutMs: ANSWER_MS,
       clock,
@@ -50,14 +42,6 @@ export class SynchronousStandbys {
     this.#last = null
   }
 
-  /** Whether the primary may hide commits that a replica has shown. Null if it surely does not. */
-  mayHideCommits(): Promise<boolean> | null {
-    // No read waits for a second round trip to a far primary.
-    const known = this.#recent(this.#deps.isPrimaryFar())
-    if (known === null) return this.#question.ask().then(isStalled)
-    return isStalled(known) ? Promise.resolve(true) : null
-  }
-
   /**
    * Returns a position that covers all commits before the primary's `position`, and that a failover
    * to a synchronous standby keeps. That one may include other sessions' rows, which the primary
@@ -65,7 +49,7 @@ export class SynchronousStandbys {
    */
   async lasting(position: string): Promise<string> {
     const { clock } = this.#deps
-    if (position === '' || this.#recent(false) === 'none') return position
+    if (position === '' || this.#hasNone()) return position
     const untilMs = clock.nowMs() + CONFIRM_MS
     let lasting = position
     for (let delayMs = 0; ; delayMs = 2 * delayMs + 1) {
@@ -92,22 +76,17 @@ export class SynchronousStandbys {
     return lasting
   }
 
-  /** Returns the last answer, unless the caller should wait for a new one. */
-  #recent(isInHurry: boolean): StandbysAnswer | null {
+  /** Whether the primary had no synchronous standbys at its last answer. */
+  #hasNone(): boolean {
     const { primary, clock } = this.#deps
-    const last = this.#last
-    const validMs = last?.answer === 'none' ? VALID_MS.none : VALID_MS.synchronous
-    if (last !== null && clock.nowMs() - last.atMs <= validMs) return last.answer
-    if (primary() === null) return 'none'
-    if (last?.answer !== 'none' && !isInHurry) return null
-    this.#last = { answer: last?.answer ?? 'none', atMs: clock.nowMs() }
-    background(this.#question.ask())
-    return this.#last.answer
+    if (primary() === null) return true
+    if (this.#last?.answer !== 'none') return false
+    if (clock.nowMs() - this.#last.atMs > VALID_MS) {
+      this.#last = { answer: 'none', atMs: clock.nowMs() }
+      background(this.#question.ask())
+    }
+    return true
   }
-}
-
-function isStalled(answer: StandbysAnswer | null): boolean {
-  return answer !== null && answer !== 'none' && answer.isStalled
 }
 
 function lsnOf(position: string): bigint {

@@ -3,7 +3,6 @@ import type { TableNotice, TableReport } from '../../engines/file-tables.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { TableDifferenceView, NodesView } from '../views.ts'
 import { contentsText } from './difference-views.ts'
-import { listText } from '../../base/list-text.ts'
 
 /**
  * Reports the tables of the local copy, with a notice on each that differs on other nodes.
@@ -32,7 +31,7 @@ export async function tableReports(
   }
   const others = deps.nodes(database).nodes.map(({ name }) => name)
   throw new MeshError('ERR_NOT_SERVING', `this node does not serve ${database}`, {
-    nextStep: `Run the command on ${others.length === 1 ? '' : 'one of '}${listText(others)}.`,
+    nextStep: `Run the command on ${others.length === 1 ? '' : 'one of '}${new Intl.ListFormat('en-GB').format(others)}.`,
   })
 }
 

@@ -1,6 +1,6 @@
+import { raceSignal } from 'race-signal'
 import { MeshError } from '../../base/errors.ts'
 import type { QueryEngine, WaitingRead } from '../../engines/engine.ts'
-import { unlessAborted } from '../../base/unless-aborted.ts'
 
 /**
  * Waits until the engine has the write that the query must see. Returns the caller's new position,
@@ -16,7 +16,8 @@ export async function awaitWrite(
 ): Promise<string | undefined> {
   try {
     if (engine.awaitPosition !== undefined) {
-      const position = await unlessAborted(engine.awaitPosition(after, signal, read), signal)
+      // With `then()`, the signal's reason wins against the engine's own error for the abort.
+      const position = await raceSignal(engine.awaitPosition(after, signal, read).then(), signal)
       return position === after ? undefined : position
     }
   } catch (error) {

@@ -125,6 +125,12 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
     return (await this.engine.currentPosition?.()) ?? null
   }
 
+  async received(): Promise<string | null> {
+    const { engine } = this
+    if (!this.ready) return null
+    return (await (engine.receivedPosition ?? engine.currentPosition)?.call(engine)) ?? null
+  }
+
   async answersInTime(): Promise<boolean> {
     await this.shown()
     return true
@@ -160,7 +166,7 @@ export class LocalCopy<Engine extends QueryEngine = QueryEngine> implements Copy
     const otherSettings = this.otherSettings.slice(0, OTHER_SETTINGS_MAX)
     const server = {
       report: failover.report(),
-      // Nodes before 0.9 do not read `otherSettings`, but they avoid an orphan.
+      // Such a replica gives other answers, so peers must avoid it like one with old data.
       isOrphaned: this.isOrphaned || otherSettings.length > 0,
       ...(otherSettings.length > 0 && { otherSettings }),
       ...(this.mayCancelReads && { mayCancelReads: true as const }),

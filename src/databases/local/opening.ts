@@ -3,6 +3,7 @@
  * and its open call cannot be cancelled. It keeps one of the process's few threads until it ends,
  * so the number of abandoned calls is bounded.
  */
+import { raceSignal } from 'race-signal'
 import { abandonedWork, handleAbandoned } from '../../base/process/abandoned-work.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -48,10 +49,6 @@ export async function openInTime({
       { nextStep: 'Make their files answer, or restart the node.', details },
     )
   const { promise: ended, reject } = Promise.withResolvers<never>()
-  const handleAbort = (): void => {
-    reject(signal?.reason)
-  }
-  signal?.addEventListener('abort', handleAbort, { once: true })
   const seconds = timeoutMs / 1000
   const timers = [
     clock.setTimer(Math.min(warnAfterMs, timeoutMs / 2), () => {
@@ -76,7 +73,7 @@ export async function openInTime({
   ]
   const opening = open()
   try {
-    return await Promise.race([opening, ended])
+    return await raceSignal(Promise.race([opening, ended]), signal)
   } catch (error) {
     handleAbandoned(
       opening.then(
@@ -87,6 +84,5 @@ export async function openInTime({
     throw error
   } finally {
     for (const timer of timers) timer.cancel()
-    signal?.removeEventListener('abort', handleAbort)
   }
 }

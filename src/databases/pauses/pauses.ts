@@ -5,7 +5,7 @@
 import { RecentMap } from '../../base/core/recent-map.ts'
 import { formatDuration } from '../../base/core/duration-text.ts'
 import type { Log } from '../../base/log.ts'
-import { type Clock, type Timer, wallOf } from '../../base/time/clock.ts'
+import { type Clock, type Timer, wallOf, waitAtMost } from '../../base/time/clock.ts'
 import { aged, ORDERS_MAX, PAUSE_MS_MAX, type PauseOrder, replaces } from './orders.ts'
 import type { PauseView } from './views.ts'
 
@@ -54,13 +54,8 @@ export class Pauses {
   async wait(database: string, signal: AbortSignal, withinMs?: number): Promise<void> {
     if (!this.has(database) || signal.aborted) return
     const { promise, resolve } = Promise.withResolvers<void>()
-    const end = (): void => resolve()
-    const leave = this.onResume(database, end)
-    const timer = withinMs === undefined ? null : this.#deps.clock.setTimer(withinMs, end)
-    signal.addEventListener('abort', end)
-    await promise
-    signal.removeEventListener('abort', end)
-    timer?.cancel()
+    const leave = this.onResume(database, resolve)
+    await waitAtMost(this.#deps.clock, withinMs ?? Infinity, promise, signal)
     leave()
   }
 

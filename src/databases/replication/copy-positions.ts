@@ -62,6 +62,11 @@ export class CopyPositions implements FailoverServer {
     return role.kind === 'follower' ? role.follower.isOrphaned : this.refusal !== null
   }
 
+  isSourceEmptied(): boolean {
+    const role = this.#role()
+    return role.kind === 'follower' && role.follower.isSourceEmptied
+  }
+
   stalenessMs(): number | null {
     const role = this.#role()
     return role.kind === 'follower' ? role.follower.stalenessMs : this.lagMs()

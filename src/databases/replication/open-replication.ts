@@ -1,4 +1,5 @@
 /** Connects the local copies to the mesh, and answers the peers that fetch from them. */
+import type { NamedNode } from './takeover/core/record.ts'
 import { existsSync } from 'node:fs'
 import { background } from '../../base/background.ts'
 import type { Stoppable } from '../../base/closers.ts'
@@ -18,7 +19,6 @@ import type { PeerCopy } from './core/choose-peers.ts'
 import { isWaitingPrimary } from './core/offered-role.ts'
 import { followError, unfitError } from './follow-error.ts'
 import type { Handovers } from './handover/handovers.ts'
-import type { NamedPeer } from './handover/side.ts'
 import { lentPathOf } from './paths.ts'
 import type { Replica } from './replica.ts'
 import { ReplicatedEngine } from './replicated-engine.ts'
@@ -40,7 +40,7 @@ export interface Replication extends Stoppable {
    * Moves the writes of a DuckDB database to a node. Returns false if that takes longer: then
    * repeat the call. @throws MeshError
    */
-  promote(database: string, node: NamedPeer, isRepeat: boolean): Promise<boolean>
+  promote(database: string, node: NamedNode, isRepeat: boolean): Promise<boolean>
   /** Takes the writes from a running primary, even if its faulty file has later ones. */
   force(database: string, signal: AbortSignal): Promise<void>
   /**

@@ -107,7 +107,11 @@ export class Replica implements Publisher {
   /** The giving side of handovers; null before the first. A takeover calls off its preparation. */
   giving: { abandon(): Promise<void> } | null = null
   /** The follower's side of takeover; null unless the copy follows and coordination is open. */
-  successor: { readonly mayReplaceWriter: boolean; force(isWanted: boolean): void } | null = null
+  successor: {
+    readonly mayReplaceWriter: boolean
+    force(isWanted: boolean): void
+    hasUnservedCommits(): Promise<boolean>
+  } | null = null
   readonly #settings: CopySettings
   readonly #deps: ReplicaDeps
   readonly #neighbours: Set<Replica>

@@ -66,6 +66,19 @@ export class ReplicatedEngine implements QueryEngine {
     return positions?.current.bind(positions)
   }
 
+  async receivedPosition(): Promise<string | null> {
+    const { follower, successor } = this.replica
+    const shown = follower?.isAstray === false ? follower.shown : null
+    if (shown === null) return null
+    // A synchronous follower applies such commits with its next state, or when it takes over.
+    const hasMore = (await successor?.hasUnservedCommits()) === true
+    return positionText({ ...shown, sequence: shown.sequence + Number(hasMore) })
+  }
+
+  get mayBeReplaced(): boolean {
+    return this.replica.lease?.mayBeReplaced === true
+  }
+
   get confirmRead(): QueryEngine['confirmRead'] {
     const lease = this.replica.lease
     return lease?.confirmRead.bind(lease)

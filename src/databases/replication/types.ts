@@ -70,7 +70,7 @@ export interface StateAnswer {
   readonly queuedMs?: number | undefined
   /** Whether the asker may take the writes over. Absent unless coordination records the writer. */
   readonly mayTakeOver?: boolean | undefined
-  /** Whether the source answers a `TablesQuestion`. Earlier releases would close the stream. */
+  /** Whether the source answers a `TablesQuestion`. */
   readonly namesTables?: boolean | undefined
 }
 

@@ -4,11 +4,7 @@ import type { PlaneDeps } from '../../base/plane.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { Engines } from '../local/open-engines.ts'
 import { SERVED_PER_PEER_MAX, ServedTunnels } from './served-tunnels.ts'
-import {
-  MOVABLE_TUNNELS_PROTOCOL,
-  MULTIPLEXED_TUNNELS_PROTOCOL,
-  TUNNEL_PROTOCOL,
-} from './tunnel-frames.ts'
+import { TUNNELS_PROTOCOL } from './tunnel-frames.ts'
 import { Tunnels } from './tunnels.ts'
 
 export interface TunnelsDeps extends Pick<PlaneDeps, 'clock' | 'log'> {
@@ -30,8 +26,8 @@ export async function openTunnels(deps: TunnelsDeps): Promise<TunnelsPlane> {
     const open = mesh.openShared.bind(mesh)
     const streams =
       deps.options.queryTransport === 'auto'
-        ? { open, openDirect: mesh.openDirect.bind(mesh), openAlone: mesh.openAlone.bind(mesh) }
-        : { open, openDirect: open }
+        ? { open, openAlone: mesh.openAlone.bind(mesh) }
+        : { open }
     const toPeers = new Tunnels({ streams, nameOf, clock, log })
     closers.add('sessions at other nodes', () => toPeers.stop())
     membership.listeners.add({ handleUnreachable: (peerId) => toPeers.handlePeerDown(peerId) })
@@ -44,9 +40,7 @@ export async function openTunnels(deps: TunnelsDeps): Promise<TunnelsPlane> {
     })
     closers.add('sessions of other nodes', () => served.stop())
     const limits = { inboundStreamsMax: SERVED_PER_PEER_MAX, isDirect: true }
-    await mesh.handle(TUNNEL_PROTOCOL, (stream) => served.accept(stream), limits)
-    await mesh.handle(MULTIPLEXED_TUNNELS_PROTOCOL, (stream) => served.acceptMany(stream), limits)
-    await mesh.handle(MOVABLE_TUNNELS_PROTOCOL, served.acceptMovable, limits)
+    await mesh.handle(TUNNELS_PROTOCOL, served.accept, limits)
     return { toPeers, served, counters: () => ({ ...toPeers.counters, lent: served.borrowed }) }
   })
 }

@@ -242,11 +242,10 @@ export class ServedTunnel implements TunnelHandler {
           ...(link.state.isDirect && { isDirect: true }),
           ...(link.state.allowsLongReads && { allowsLongReads: true }),
           ...(link.state.database !== null && { database: link.state.database }),
-          confirmsCancel: true,
-          checksLevel: true,
+          ...(link.state.meshSettings !== null && { meshSettings: link.state.meshSettings }),
           mayPin: link.mayPin(),
           isForSession: link.isForSession,
-          ...(take.role !== undefined && { user: take.role.user, isPooled: true }),
+          ...(take.role !== undefined && { user: take.role.user }),
           ...(link.isSingleUse === true && { isSingleUse: true }),
         }),
       )

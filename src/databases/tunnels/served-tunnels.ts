@@ -1,9 +1,9 @@
 /** Lets sessions at peers borrow connections to the local PostgreSQL servers, if permitted. */
 import { MeshError, notStarted, toMeshError } from '../../base/errors.ts'
 import { MovableStream } from '../../base/streams/multiplexer/movable-stream.ts'
-import { type CarrierStream, Multiplexer } from '../../base/streams/multiplexer/multiplexer.ts'
+import { Multiplexer } from '../../base/streams/multiplexer/multiplexer.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../../base/time/clock.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { PostgresEngine } from '../../engines/postgres/engine-options.ts'
 import { unlessList } from '../../engines/postgres/server-list.ts'
@@ -43,18 +43,16 @@ export class ServedTunnels {
     return borrowed
   }
 
-  readonly acceptMovable = MovableStream.accepting((carrier) => this.acceptMany(carrier))
-
   /** Takes a stream that carries many tunnels. */
-  acceptMany(carrier: CarrierStream): void {
+  readonly accept = MovableStream.accepting((carrier) => {
     new Multiplexer(carrier, (stream) => {
       const others = [...this.#open.values()].filter((other) => isSamePeer(other, stream))
-      if (others.length < SERVED_PER_PEER_MAX) this.accept(stream)
+      if (others.length < SERVED_PER_PEER_MAX) this.#serve(stream)
       else stream.abort(new MeshError('ERR_PROTOCOL', 'the peer has opened too many tunnels'))
     })
-  }
+  })
 
-  accept(stream: ByteStream): void {
+  #serve(stream: ByteStream): void {
     const tunnel: ServedTunnel = new ServedTunnel(stream, {
       clock: this.#deps.clock,
       engineFor: (take) => this.#engineFor(take, stream),
@@ -87,10 +85,8 @@ export class ServedTunnels {
     if (this.borrowed === 0) return
     const free = Promise.withResolvers<void>()
     this.#whenFree = free.resolve
-    const timer = this.#deps.clock.setTimer(boundMs, free.resolve)
     for (const tunnel of this.#open.keys()) tunnel.recall()
-    await free.promise
-    timer.cancel()
+    await waitAtMost(this.#deps.clock, boundMs, free.promise)
   }
 
   stop(): void {

@@ -1,12 +1,12 @@
 /**
- * `/reedbase/postgres/1.0` lets a session on one node borrow a connection to another node's
- * PostgreSQL server. A frame has a kind in one byte, its length in four (big-endian), and a body.
+ * A tunnel lets a session on one node borrow a connection to the PostgreSQL server of another node.
+ * A frame has a kind in one byte, its length in four (big-endian), and a body.
  * Most frames carry PostgreSQL's own messages, which may be split anywhere. Unknown kinds are
  * skipped.
  */
 import { MeshError } from '../../base/errors.ts'
 import type { Access } from '../../engines/engine.ts'
-import { fieldsOf } from '../../base/json-fields.ts'
+import { fieldsOf, parseFields } from '../../base/json-fields.ts'
 import { databaseNameForm } from '../../base/name-forms.ts'
 import { passwordOf, type RoleLogin } from '../../engines/postgres/connections/role-login.ts'
 import { readKeys } from '../../engines/postgres/connections/scram-keys.ts'
@@ -14,11 +14,8 @@ import type { DatabaseIdentity, LinkState } from '../../engines/postgres/links/s
 import { decodeFailure, encodeFailure } from '../../query-protocol/wire/failures.ts'
 import { decodeFrame } from '../../query-protocol/wire/messages.ts'
 
-export const TUNNEL_PROTOCOL = '/reedbase/postgres/1.0'
-/** Carries many streams of `TUNNEL_PROTOCOL` on one (base/streams/multiplexer). */
-export const MULTIPLEXED_TUNNELS_PROTOCOL = '/reedbase/postgres/2.0'
-/** Like 2.0, on a libp2p stream that moves to a direct connection once that is open. */
-export const MOVABLE_TUNNELS_PROTOCOL = '/reedbase/postgres/3.0'
+/** Carries many tunnels (base/streams/multiplexer), over a direct connection if it can. */
+export const TUNNELS_PROTOCOL = '/reedbase/postgres/3.0'
 
 export const TunnelKind = {
   /** Both sides send PostgreSQL's messages in these frames. */
@@ -37,9 +34,9 @@ export const TunnelKind = {
   wanted: 7,
   /** The session pins the connection, or unpins it. */
   pin: 8,
-  /** The server reports a change of `ServerBody`. Nodes up to version 0.5 do not know it. */
+  /** The server reports a change of `ServerBody`. */
   server: 9,
-  /** The server reports that PostgreSQL has a `cancel`. Nodes up to version 0.8 do not send it. */
+  /** The server reports that PostgreSQL has a `cancel`. */
   cancelled: 10,
   /** The session sends a read that may run only if the replica is level with the primary. */
   ifLevel: 11,
@@ -54,9 +51,9 @@ export interface TakeBody {
   readonly id: number
   readonly database: string
   readonly access: Access
-  /** The client's own role, for a database with `roles=server`. */
+  /** The client's own role; absent if it runs as the node's. */
   readonly role?: RoleLogin | undefined
-  /** The client may only read. Nodes before version 0.4 ignore it. */
+  /** The client may only read. */
   readonly isReadOnly?: boolean | undefined
 }
 
@@ -64,7 +61,7 @@ export interface TakenBody {
   readonly id: number
   /** Settings that the server has reported. */
   readonly reported: ReadonlyMap<string, string>
-  /** The server's process. Older peers send neither this field nor those below. */
+  /** The server's process. */
   readonly processId?: number
   /** Whether the peer's limit allows a statement that pins the connection. */
   readonly mayPin?: boolean
@@ -72,8 +69,6 @@ export interface TakenBody {
   readonly isForSession?: boolean
   /** The role of the request, if the peer has logged in as that role. */
   readonly user?: string | undefined
-  /** Whether the role's connection belongs to a pool. Older peers open one for each request. */
-  readonly isPooled?: boolean
   /** Whether the connection must not pass to another session. */
   readonly isSingleUse?: boolean
   /** Whether the connection leads through a transaction pooler. */
@@ -82,10 +77,8 @@ export interface TakenBody {
   readonly isDirect?: boolean
   readonly allowsLongReads?: boolean
   readonly database?: DatabaseIdentity
-  /** Whether the peer answers each `cancel` with `cancelled`. */
-  readonly confirmsCancel?: boolean
-  /** Whether the peer understands `ifLevel`. */
-  readonly checksLevel?: boolean
+  /** See `LinkState.meshSettings`. */
+  readonly meshSettings?: Readonly<Record<string, string>>
 }
 
 /** The facts about a server that may change while a session has its connection. */
@@ -111,13 +104,13 @@ export function takeFrame({ role, ...body }: TakeBody): Buffer {
 
 function sentRole(role: RoleLogin): object {
   const { user, keys, isAccepted } = role
-  // An older peer ignores the keys. With some password it reports a refused login, not a bad frame.
+  // A request needs a password, which the peer ignores if keys come with it.
   return { user, password: keys === undefined ? passwordOf(role) : '-', ...keys?.(), isAccepted }
 }
 
 /** Returns null for a malformed request. */
 export function readTake(body: Buffer): TakeBody | null {
-  const { id, database, access, role, isReadOnly } = readObject(body)
+  const { id, database, access, role, isReadOnly } = parseFields(body)
   const isValid =
     typeof id === 'number' &&
     typeof database === 'string' &&
@@ -139,34 +132,39 @@ function isLoginText(text: unknown): text is string {
   return typeof text === 'string' && text !== '' && !text.includes('\0')
 }
 
+/** A node of 0.9.0 uses these abilities only if the peer announces them. */
+const FLAGS_OF_0_9 = { confirmsCancel: true, checksLevel: true, isPooled: true }
+
 export function takenFrame(taken: TakenBody): Buffer {
-  const body = { ...taken, reported: Object.fromEntries(taken.reported) }
+  const body = { ...taken, ...FLAGS_OF_0_9, reported: Object.fromEntries(taken.reported) }
   return tunnelFrame(TunnelKind.taken, Buffer.from(JSON.stringify(body)))
 }
 
 export function readTaken(body: Buffer): TakenBody {
-  const { id, reported, processId, mayPin, isForSession, user, ...flags } = readObject(body)
-  const { isPooled, isSingleUse, isShared, isDirect, allowsLongReads, confirmsCancel } = flags
+  const { id, reported, processId, mayPin, isForSession, user, ...flags } = parseFields(body)
+  const { isSingleUse, isShared, isDirect, allowsLongReads } = flags
   const { name, oid } = fieldsOf(flags['database'])
-  const entries = Object.entries(typeof reported === 'object' && reported !== null ? reported : {})
+  const meshSettings = textsOf(flags['meshSettings'])
   return {
     id: Number(id),
     ...(typeof processId === 'number' && { processId }),
     ...(typeof mayPin === 'boolean' && { mayPin }),
     ...(typeof isForSession === 'boolean' && { isForSession }),
     ...(typeof user === 'string' && { user }),
-    ...(isPooled === true && { isPooled }),
     ...(isSingleUse === true && { isSingleUse }),
     ...(isShared === true && { isShared }),
     ...(isDirect === true && { isDirect }),
     ...(allowsLongReads === true && { allowsLongReads }),
-    ...(confirmsCancel === true && { confirmsCancel }),
-    ...(flags['checksLevel'] === true && { checksLevel: true }),
     ...(typeof name === 'string' && typeof oid === 'string' && { database: { name, oid } }),
-    reported: new Map(
-      entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
-    ),
+    ...(meshSettings.length > 0 && { meshSettings: Object.fromEntries(meshSettings) }),
+    reported: new Map(textsOf(reported)),
   }
+}
+
+function textsOf(value: unknown): Array<[string, string]> {
+  return Object.entries(fieldsOf(value)).filter(
+    (entry): entry is [string, string] => typeof entry[1] === 'string',
+  )
 }
 
 /** The body is the primary's `SYSTEM/TIMELINE`, a zero byte, and the messages of the read. */
@@ -212,7 +210,7 @@ export function serverFrame({ allowsLongReads }: ServerBody): Buffer {
 }
 
 export function readServerBody(body: Buffer): ServerBody {
-  const { allowsLongReads } = readObject(body)
+  const { allowsLongReads } = parseFields(body)
   return { allowsLongReads: allowsLongReads === true }
 }
 
@@ -226,15 +224,6 @@ export function readFailure(body: Buffer): { readonly id: number; readonly error
   return failure === undefined
     ? { id: -1, error: new MeshError('ERR_PROTOCOL', 'the peer sent an unreadable error') }
     : { id: failure.id, error: decodeFailure(failure) }
-}
-
-function readObject(body: Buffer): Readonly<Record<string, unknown>> {
-  try {
-    const read: unknown = JSON.parse(body.toString('utf8'))
-    return typeof read === 'object' && read !== null ? { ...read } : {}
-  } catch {
-    return {}
-  }
 }
 
 export interface TunnelHandler {

@@ -1,6 +1,7 @@
 /** A session's use of a tunnel: a connection at the peer, which it keeps between transactions. */
 import { background, guarded, type Ending } from '../../base/background.ts'
 import { MeshError } from '../../base/errors.ts'
+import type { ByteStream } from '../../base/streams/streams.ts'
 import { type Clock, type Timer, waitAtMost } from '../../base/time/clock.ts'
 import { CancelBarrier } from '../../engines/postgres/links/cancel-barrier.ts'
 import type {
@@ -11,7 +12,6 @@ import type {
 } from '../../engines/postgres/links/server-link.ts'
 import { ifLevelFrame, tunnelFrame, TunnelKind, type TakenBody } from './tunnel-frames.ts'
 import type { TunnelSlot } from './tunnel-slots.ts'
-import type { TunnelStream } from './tunnel-streams.ts'
 
 /** A session keeps its connection for this long between transactions, unless others wait for it. */
 const PARKED_MS = 10_000
@@ -22,12 +22,9 @@ const GRACE_MS = 2
 const TURN_MS = 50
 /** Timeout for the confirmation of a cancel request. The peer waits 4 s for its server. */
 const CANCEL_WAIT_MS = 5_000
-/** An older peer confirms nothing. Its request gets this long, unless a statement fails by it. */
-const OLDER_CANCEL_WAIT_MS = 2_000
-/** The SQLSTATE field in the error of a cancelled statement. */
-const CANCELLED_FIELD = Buffer.from('\0C57014\0')
 
-interface TunnelLinkDeps extends TunnelStream {
+interface TunnelLinkDeps {
+  readonly stream: ByteStream
   readonly receiver: LinkReceiver
   readonly slot: TunnelSlot
   readonly taken: TakenBody
@@ -56,7 +53,7 @@ export class TunnelLink implements ServerLink {
   #cancels: CancelBarrier | null = null
   /** Each ends the wait for a cancel request, oldest first. */
   readonly #unconfirmed: Array<() => void> = []
-  /** The connection has left the peer's pool. Older peers take it back only at a release. */
+  /** The connection has left the peer's pool. */
   wasPinned = false
   readonly isForSession: boolean
   /** The connection goes back as soon as the session has asked the server for its state. */
@@ -88,8 +85,7 @@ export class TunnelLink implements ServerLink {
 
   /** Absent while a cancel request holds back all writes. */
   get writeIfLevel(): ServerLink['writeIfLevel'] {
-    const isOpen = this.#deps.taken.checksLevel === true && this.#cancels?.isClosed !== true
-    return isOpen ? this.#sendIfLevel : undefined
+    return this.#cancels?.isClosed === true ? undefined : this.#sendIfLevel
   }
 
   /** Ignores backpressure, because a session sends only one short read at a time this way. */
@@ -142,14 +138,12 @@ export class TunnelLink implements ServerLink {
   }
 
   async #sendCancel(): Promise<void> {
-    const { stream, clock, taken } = this.#deps
+    const { stream, clock } = this.#deps
     const { promise, resolve } = Promise.withResolvers<void>()
-    const confirms = taken.confirmsCancel === true
     this.#unconfirmed.push(resolve)
     stream.send(tunnelFrame(TunnelKind.cancel))
-    await waitAtMost(clock, confirms ? CANCEL_WAIT_MS : OLDER_CANCEL_WAIT_MS, promise)
-    // A confirmation that comes late must find its own request, and not the next one.
-    if (!confirms && this.#unconfirmed[0] === resolve) this.#unconfirmed.shift()
+    // A late confirmation must find its own request, so the request stays listed.
+    await waitAtMost(clock, CANCEL_WAIT_MS, promise)
   }
 
   /** The peer's server has the oldest cancel request. */
@@ -159,8 +153,6 @@ export class TunnelLink implements ServerLink {
 
   handleData(bytes: Buffer): void {
     this.#mayComeBack = false
-    const isAwaited = this.#unconfirmed.length > 0 && this.#deps.taken.confirmsCancel !== true
-    if (isAwaited && bytes.includes(CANCELLED_FIELD)) this.handleCancelled()
     this.receiver.handleData(bytes, this.serverMs)
   }
 
@@ -177,14 +169,7 @@ export class TunnelLink implements ServerLink {
     const parkedMs = yields ? graceMs : unwantedMs
     this.#keptUntilMs = nowMs + graceMs
     if (this.#isDue || (this.wasPinned && !isProcessKnown)) this.#giveBack()
-    // Nobody else can use an unpooled connection, so it stays until the peer asks for it.
-    else if (this.#isUnpooled && !this.isWanted) this.#parkedUntilMs = Infinity
     else this.#keepUntil(nowMs + parkedMs, nowMs)
-  }
-
-  get #isUnpooled(): boolean {
-    const { user, isPooled } = this.#deps.taken
-    return user !== undefined && isPooled !== true
   }
 
   #keepUntil(untilMs: number, nowMs = this.#deps.clock.nowMs()): void {
@@ -207,13 +192,13 @@ export class TunnelLink implements ServerLink {
   }
 
   mayPin(): boolean {
-    const { taken, slot, isScarce } = this.#deps
-    return this.wasPinned || (taken.mayPin !== false && slot.mayPin(isScarce))
+    const { taken, slot } = this.#deps
+    return this.wasPinned || (taken.mayPin !== false && slot.mayPin())
   }
 
   pin(): void {
     this.wasPinned = true
-    if (!this.#isOver) this.#deps.slot.pin(this.#deps.isScarce)
+    if (!this.#isOver) this.#deps.slot.pin()
     this.#deps.stream.send(tunnelFrame(TunnelKind.pin, Buffer.of(1)))
   }
 
@@ -228,10 +213,10 @@ export class TunnelLink implements ServerLink {
   }
 
   reclaim(): boolean {
-    if (this.#parkedUntilMs === null || (this.#isUnpooled && !this.isWanted)) return false
+    if (this.#parkedUntilMs === null) return false
     this.#keepUntil(this.#keptUntilMs)
-    // A session that was pinned has no slot left to free, unless its stream is scarce.
-    return this.#isDue && (this.#deps.isScarce || !this.wasPinned)
+    // A session that was pinned has no slot left to free.
+    return this.#isDue && !this.wasPinned
   }
 
   handleLost(loss: LinkLoss): void {

@@ -9,21 +9,19 @@ import { connectionSlots } from '../../engines/postgres/connections/connection-s
 export const SLOTS = 100
 /** Limit for pinned sessions. */
 export const PINNED_MAX = 400
-/** Streams on the libp2p connection are few, so a pinned one keeps its slot. This many may. */
-const PINNED_IN_SLOTS_MAX = 75
 const WAITING_MAX = 10_000
 /** A peer counts as short of connections for this long after it has asked for one. */
 const SHORT_MS = 30_000
 
-/** One session's share. `isScarce` means that its stream is one of the libp2p connection. */
+/** One session's share. */
 export interface TunnelSlot {
   /** Whether other sessions wait for a slot. */
   isWanted(): boolean
   /** Whether the peer has lately asked any session for its connection. */
   isPeerShort(nowMs: number): boolean
   handlePeerShort(nowMs: number): void
-  mayPin(isScarce: boolean): boolean
-  pin(isScarce: boolean): void
+  mayPin(): boolean
+  pin(): void
   release(): void
 }
 
@@ -47,9 +45,9 @@ export class TunnelSlots {
       handlePeerShort: (nowMs) => {
         this.#shortUntilMs = nowMs + SHORT_MS
       },
-      mayPin: (isScarce) => pinned.size < (isScarce ? PINNED_IN_SLOTS_MAX : PINNED_MAX),
-      pin: (isScarce) => {
-        if (!isScarce && pinned.size < PINNED_MAX) release()
+      mayPin: () => pinned.size < PINNED_MAX,
+      pin: () => {
+        if (pinned.size < PINNED_MAX) release()
         pinned.add(slot)
       },
       release: () => {

@@ -8,11 +8,6 @@ import {
   type LinkState,
   type ServerLink,
 } from '../../engines/postgres/links/server-link.ts'
-import {
-  roleRefusal,
-  rolesMismatch,
-  TOO_MANY_CONNECTIONS,
-} from '../../engines/postgres/connections/role-login.ts'
 import { guarded, reportUnexpected } from '../../base/background.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -31,7 +26,6 @@ import {
   TunnelReader,
 } from './tunnel-frames.ts'
 import { TunnelLink } from './tunnel-link.ts'
-import type { TunnelStream } from './tunnel-streams.ts'
 import {
   type Asking,
   useOf,
@@ -44,7 +38,6 @@ const TURN_MS = 50
 
 export class Tunnel implements TunnelHandler, Asking {
   readonly #stream: ByteStream
-  readonly #isScarce: boolean
   readonly #clock: Clock
   readonly #reader = new TunnelReader()
   readonly #handleIdle: (tunnel: Tunnel) => void
@@ -54,8 +47,8 @@ export class Tunnel implements TunnelHandler, Asking {
   #request: WaitingSession | null = null
   use = ''
   #code: CodeReading | undefined
-  /** The database and role of the request; null if it names no role. */
-  #asRole: { readonly database: string; readonly user: string } | null = null
+  /** The role that the request names, if any. */
+  #user: string | undefined
   /** When the connection was borrowed from the peer. */
   #borrowedMs = 0
   #link: TunnelLink | null = null
@@ -64,13 +57,12 @@ export class Tunnel implements TunnelHandler, Asking {
 
   /** `handleIdle` is called when the stream is free for another session, or closed. */
   constructor(
-    { stream, isScarce }: TunnelStream,
+    stream: ByteStream,
     { clock, others }: { readonly clock: Clock; readonly others: WaitingSessions<Tunnel> },
     handleIdle: (tunnel: Tunnel) => void,
   ) {
     this.#others = others
     this.#stream = stream
-    this.#isScarce = isScarce
     this.#clock = clock
     this.#handleIdle = handleIdle
     stream.onClose((error) => this.#close(error))
@@ -115,8 +107,7 @@ export class Tunnel implements TunnelHandler, Asking {
     if (!this.#isAsking) {
       this.#isAsking = true
       this.use = useOf(body)
-      this.#asRole =
-        body.role === undefined ? null : { database: body.database, user: body.role.user }
+      this.#user = body.role?.user
       this.#stream.meter?.assign('queries', body.database)
       this.#stream.send(takeFrame({ ...body, id: ++this.#sessions }))
     }
@@ -161,11 +152,8 @@ export class Tunnel implements TunnelHandler, Asking {
 
   #handleTaken(taken: TakenBody): void {
     if (!this.#isAsking || taken.id !== this.#sessions) return
-    const refusal = this.#pinForRole(taken)
-    if (refusal !== null) {
-      this.abort(refusal)
-      return
-    }
+    if (taken.user !== this.#user)
+      return this.abort(new MeshError('ERR_PROTOCOL', 'the peer has logged in as a different role'))
     const request = this.#endRequest()
     this.#borrowedMs = this.#clock.nowMs()
     if (request !== null)
@@ -174,20 +162,6 @@ export class Tunnel implements TunnelHandler, Asking {
       this.#stream.send(tunnelFrame(TunnelKind.release))
       this.#handleIdle(this)
     }
-  }
-
-  /** Counts a role's unpooled connection as pinned. Returns why it cannot be used, or null. */
-  #pinForRole({ user, isPooled }: TakenBody): MeshError | null {
-    if (this.#asRole === null) return null
-    // An older peer ignores the role, and offers a connection of its own role.
-    if (user !== this.#asRole.user) return rolesMismatch(this.#asRole.database, 'the peer', true)
-    if (isPooled === true) return null
-    if (this.#request?.slot.mayPin(this.#isScarce) === false)
-      return roleRefusal(TOO_MANY_CONNECTIONS, 'sorry, too many clients already', {
-        hint: 'Close connections that are not used, or connect to the node beside the server.',
-      })
-    this.#request?.slot.pin(this.#isScarce)
-    return null
   }
 
   #endRequest(): WaitingSession | null {
@@ -209,7 +183,6 @@ export class Tunnel implements TunnelHandler, Asking {
       state,
       isWanted,
       stream: this.#stream,
-      isScarce: this.#isScarce,
       clock: this.#clock,
       release: (isClean) => this.#release(link, isClean),
       giveBack: () => this.#giveBack(link, taken),
@@ -240,7 +213,7 @@ export class Tunnel implements TunnelHandler, Asking {
     request?.answer.reject(error)
     if (error.code === 'ERR_INTERNAL') link?.receiver.handleUnexpected?.(error)
     const { loss } = error.details
-    link?.handleLost(loss === 'idle' || loss === 'stopped' ? loss : 'failed')
+    link?.handleLost(loss === 'idle' || loss === 'stopped' || loss === 'crashed' ? loss : 'failed')
   }
 
   #release(link: TunnelLink, isClean: boolean): void {

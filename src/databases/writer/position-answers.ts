@@ -1,19 +1,20 @@
 /** Answers the questions of wire/position.ts about the local copy. */
 import type { Database } from '../database.ts'
 import { ReplicatedEngine } from '../replication/replicated-engine.ts'
-import { DEFAULTS, DEFAULTS_STAMP, encodeDefaults } from './wire/defaults.ts'
+import { CARRY, decodeSettingsQuestion, DEFAULTS_STAMP, encodeDefaults } from './wire/defaults.ts'
 import {
   COMMITTED,
   decodeCommitQuestion,
   encodeCommits,
+  encodeSighting,
   encodeStandbys,
   FATE,
-  NEXT_TRANSACTION,
   NO_POSITION,
   OPEN,
   OVERDUE,
   POSITION_BYTES_MAX,
   SHOWN,
+  SIGHTING,
   STALENESS,
   STANDBYS,
   UNSENT,
@@ -22,11 +23,10 @@ import {
 export async function answerAbout(database: Database, about: string | null): Promise<string> {
   const [{ local }, { positions }] = [database, database.reads]
   if (about === null) return (await local?.engine.failover?.position()) ?? ''
-  if (about === NEXT_TRANSACTION)
-    return (await local?.engine.failover?.nextTransaction?.()) ?? NO_POSITION
   if (about === SHOWN)
     return (await positions.shownHere()) ?? (positions.isOverdueHere ? OVERDUE : NO_POSITION)
   if (about === COMMITTED) return (await positions.committedHere()) ?? NO_POSITION
+  if (about === SIGHTING) return encodeSighting(await database.reads.outage.sighting())
   if (about === STANDBYS) return encodeStandbys((await local?.standbys()) ?? null)
   if (about === OPEN) {
     const engine = local?.engine instanceof ReplicatedEngine ? local.engine.replica.engine : null
@@ -38,8 +38,11 @@ export async function answerAbout(database: Database, about: string | null): Pro
       )) ?? NO_POSITION
     )
   }
-  if (about === DEFAULTS) {
-    const defaults = (await local?.defaults?.read()) ?? null
+  const settings = decodeSettingsQuestion(about)
+  if (settings?.kind === CARRY)
+    return (await local?.defaults?.carry(settings.names)) === true ? CARRY : NO_POSITION
+  if (settings !== null) {
+    const defaults = (await local?.defaults?.read(settings.names)) ?? null
     return defaults === null ? NO_POSITION : encodeDefaults(defaults, POSITION_BYTES_MAX)
   }
   if (about.startsWith(DEFAULTS_STAMP)) return (await local?.defaults?.stamp()) ?? NO_POSITION

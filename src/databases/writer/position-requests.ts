@@ -11,7 +11,8 @@ import type { CommitQuestion, Commits } from '../../engines/postgres/commits/rec
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
 import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
-import { isSameTimeline, readPosition, writePosition } from '../../query-protocol/core/position.ts'
+import { readPosition } from '../../query-protocol/core/position.ts'
+import { QuestionLines, type QuestionLinesDeps } from './question-lines.ts'
 import { DEFAULTS_STAMP } from './wire/defaults.ts'
 import {
   COMMITTED,
@@ -19,7 +20,6 @@ import {
   decodePosition,
   encodeCommitQuestion,
   encodePositionRequest,
-  NEXT_TRANSACTION,
   NO_POSITION,
   OVERDUE,
   POSITION_BYTES_MAX,
@@ -42,6 +42,8 @@ const PEERS_MAX = 1_024
 interface PositionRequestsDeps {
   readonly mesh: Pick<Mesh, 'request' | 'connectedPeers'>
   readonly messages: Pick<MessagesPlane['product'], 'request'>
+  /** Opens a direct stream for questions. Absent if the node uses only libp2p. */
+  readonly openLine?: QuestionLinesDeps['open'] | undefined
   readonly nameOf: (peerId: string) => string
   /** Counts the bytes of a request for its database. */
   readonly count?: (peerId: string, request: PositionRequest, bytes: number) => void
@@ -63,8 +65,16 @@ export class PositionRequests {
   /** Peers that did not answer a message, and until when they get none. */
   readonly #streamsUntilMs = new RecentMap<string, number>(PEERS_MAX)
 
+  readonly #lines: QuestionLines | undefined
+
   constructor(deps: PositionRequestsDeps) {
     this.#deps = deps
+    const { openLine: open, clock, log } = deps
+    this.#lines = open && new QuestionLines({ open, timeoutMs: REQUEST_TIMEOUT_MS, clock, log })
+  }
+
+  handleGone(peerId: string): void {
+    this.#lines?.forget(peerId)
   }
 
   /**
@@ -92,14 +102,16 @@ export class PositionRequests {
 
   /** The position of the last commit of a peer's primary; null if unknown. Never rejects. */
   async askCommitted(peerId: string, database: string): Promise<string | null> {
-    const answer = await this.#request(peerId, { database, about: COMMITTED })
-    if (answer === null) return null
-    // A released node reports only the written position, which covers all synchronous commits.
-    if (answer.length === 0) return await this.#position(peerId, { database, about: null })
-    return decodePosition(answer)
+    const outcome = await (this.#lines?.ask(peerId, database, `${database} ${COMMITTED}`) ??
+      'closed')
+    if (outcome === 'late') return null
+    if (outcome !== 'closed') return readPosition(outcome.answer) && outcome.answer
+    const position = await this.#position(peerId, { database, about: COMMITTED })
+    if (position !== null) this.#lines?.prepare(peerId)
+    return position
   }
 
-  /** How far the copy at a peer has got; null from older peers. Never rejects. */
+  /** How far the copy at a peer has got; null if unknown. Never rejects. */
   askShown(peerId: string, database: string): Promise<string | null> {
     return this.#position(peerId, { database, about: SHOWN })
   }
@@ -109,7 +121,7 @@ export class PositionRequests {
     const { clock } = this.#deps
     const askedMs = clock.nowMs()
     const answer = await this.#request(peerId, { database, about: SHOWN })
-    // A request that fails at once, as at an older peer, is no sign that its server has stalled.
+    // A request that fails at once is no sign that its server has stalled.
     if (answer === null) return clock.nowMs() - askedMs < REQUEST_TIMEOUT_MS / 2
     return !Buffer.from(OVERDUE).equals(answer)
   }
@@ -121,13 +133,7 @@ export class PositionRequests {
     question: CommitQuestion,
   ): Promise<Commits | null> {
     const answer = await this.#request(peerId, { database, about: encodeCommitQuestion(question) })
-    if (answer === null || answer.length > 0) return answer && decodeCommits(answer)
-    // An older node names its next transaction. That is enough if all earlier ones have ended.
-    const next = (await this.#position(peerId, { database, about: NEXT_TRANSACTION })) ?? ''
-    const haveEnded =
-      isSameTimeline(next, writePosition(question.wanted)) &&
-      (readPosition(next)?.lsn ?? 0n) <= question.endedBelow
-    return haveEnded ? { ids: [], flushed: 0n, isSlowToFlush: false } : null
+    return answer && decodeCommits(answer)
   }
 
   /** Asks the copy at a peer for `Copy.reaches`. Never rejects. */
@@ -177,7 +183,6 @@ export class PositionRequests {
         responseBytesMax: POSITION_BYTES_MAX,
       })
     } catch (error) {
-      // Members of version 0.2 do not know the protocol.
       log.debug({ peerId, ...request, err: error }, 'the position of a copy is unknown')
       return null
     }
@@ -193,7 +198,7 @@ export class PositionRequests {
       const answer = await messages.request(to, POSITION_TYPE, bytes, options)
       return answer instanceof Uint8Array ? answer : null
     } catch (error) {
-      // An older node has no handler, or no messages at all.
+      // A node that is starting has no handler yet.
       const isUnhandled = error instanceof MeshError && error.details['handled'] === 'no'
       const forMs = isUnhandled ? STREAMS_FOR_MS : STREAMS_AFTER_TIMEOUT_MS
       this.#streamsUntilMs.set(peerId, clock.nowMs() + forMs)

@@ -4,6 +4,7 @@
  * to the local engine. Other copies have the role that the user gave them. Where several servers
  * take writes (core/equal-writers.ts), the choice covers only the local server and its standbys.
  */
+import type { NamedNode } from '../replication/takeover/core/record.ts'
 import type { Log } from '../../base/log.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { FailoverServer, PrimaryState } from '../../engines/engine.ts'
@@ -29,11 +30,6 @@ import {
   type RoleReport,
 } from './core/primary-choice.ts'
 import { describeRefusal, describeUnusedSource, type RefusedPrimary } from './refused-primary.ts'
-
-interface NamedNode {
-  readonly peerId: string
-  readonly name: string
-}
 
 export interface WriterDeps {
   readonly database: string
@@ -258,7 +254,7 @@ export class Writer {
         offer.engine === 'postgres'
           ? 'writes go to either, and the copies differ; stop one of the two servers, or make it a replica of the other'
           : offer.engine === 'duckdb'
-            ? 'the later primary now stops serving its file, unless its node is older than version 0.9; start all but one with role=replica'
+            ? 'the later primary now stops serving its file; start all but one with role=replica'
             : 'writes go to either, and the copies differ; start all but one with role=replica'
       log.warn(
         { peerId, name },

@@ -33,18 +33,18 @@ import { RunFailures } from './connections/run-failures.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
 import { kindOfWrite } from './file/schema-changes.ts'
-import type { NamedSql } from './names/released-names.ts'
 import { resultOf, withSchemaWarnings, withWarnings } from './results/engine-result.ts'
 import { withShownComments } from './schema/shown-comments.ts'
 import { ResultEncoder } from './results/result-encoder.ts'
 import { isReadOnlyViolation, readFailure } from './sql-error.ts'
-import { type Inspection, isShort, type StatementClassifier } from './statements/classifier.ts'
+import { isShort, type StatementClassifier } from './statements/classifier.ts'
 import { SchemaVersion } from './schema-version.ts'
 import { checkMarks, type SchemaIdentity, versionOf } from './statements/check-marks.ts'
+import { ComputedNames } from './statements/computed-names.ts'
 import { HiddenCheckpoints } from './statements/hidden-checkpoints.ts'
 import { describedSql, describeStatement } from './statements/description.ts'
 import {
-  type NamedRequest,
+  type InspectedRequest,
   type OpenOptions,
   openAs,
   openingOf,
@@ -87,7 +87,6 @@ interface TransactionTables {
 /** A longer insert has enough rows that its caller may want to cancel it. */
 const QUICK_CHARS_MAX = 8_192
 const TRANSACTIONS_MAX_DEFAULT = 32
-const NO_STATEMENT: NamedSql = { sql: '', written: '', aliases: [] }
 
 export class Engine implements DuckDbEngine {
   readonly kind = 'duckdb'
@@ -113,7 +112,7 @@ export class Engine implements DuckDbEngine {
   /** Whether the tables are in a DuckDB file, so that only this engine's writers change them. */
   readonly #isFile: boolean
   readonly #closing = new AbortController()
-  readonly #running = new Map<EngineConnection, NamedRequest>()
+  readonly #running = new Map<EngineConnection, InspectedRequest>()
   #isClosed = false
   readonly #hiddenCheckpoints = new HiddenCheckpoints()
   #writes = 0
@@ -165,10 +164,7 @@ export class Engine implements DuckDbEngine {
 
   /** The statements outside of transactions that hold a connection. */
   get runningStatements(): Statement[] {
-    return Array.from(this.#running.values(), ({ written, parameters }) => ({
-      sql: written,
-      parameters,
-    }))
+    return Array.from(this.#running.values(), ({ sql, parameters }) => ({ sql, parameters }))
   }
 
   get hasTransactions(): boolean {
@@ -224,15 +220,16 @@ export class Engine implements DuckDbEngine {
     return { outline, isLookup, showsRows, mayWait, isLock, isDefinition, taken }
   }
 
-  async #inspect(asked: EngineRequest): Promise<[Inspection, NamedRequest]> {
+  async #inspect(asked: EngineRequest): Promise<InspectedRequest> {
     const inspection = await this.#classifier.inspect(asked.sql, asked.signal)
     const text = inspection.isDescription === true ? describedSql(asked.sql) : asked.sql
     const sql = this.#isFile && inspection.access === 'read' ? withShownComments(text) : text
-    return [inspection, { ...asked, ...(await this.#classifier.name(sql)), inspection }]
+    return { ...asked, sql, inspection }
   }
 
   async execute(asked: EngineRequest): Promise<EngineResult> {
-    const [inspection, request] = await this.#inspect(asked)
+    const request = await this.#inspect(asked)
+    const { inspection } = request
     const { references, isDescription = false } = inspection
     const access = request.isWrite === true ? 'write' : inspection.access
     if (access === 'write' && this.#writeRefusal !== null) throw this.#refuseWrite()
@@ -256,7 +253,7 @@ export class Engine implements DuckDbEngine {
   /** Finds the doubts about the text that a query of data files uses. */
   #judgeText(
     run: Pick<QueryRun, 'call'>,
-    request: NamedRequest,
+    request: InspectedRequest,
     held: HeldTables,
   ): Promise<TextNotices> {
     const states = held.states(request.inspection.references?.read ?? [])
@@ -264,7 +261,7 @@ export class Engine implements DuckDbEngine {
     return this.#textDoubts.find(request, tables)
   }
 
-  async #execute(request: NamedRequest, execution: Execution): Promise<EngineResult> {
+  async #execute(request: InspectedRequest, execution: Execution): Promise<EngineResult> {
     const { access, isWhole, isDescription, signal, onBegun, held } = execution
     const { outline, references, callsMacro } = request.inspection
     const run = this.#runOn(await this.#pool.acquire(signal), request, signal)
@@ -296,7 +293,7 @@ export class Engine implements DuckDbEngine {
       const plan = plans?.get(request.sql)
       if (plan === undefined) await this.#checkMarks(run, request, identity, access)
       if (!isProven) await this.#checkViews(run, request, schema)
-      if (request.written === SCHEMA_VERSION_QUERY)
+      if (request.sql === SCHEMA_VERSION_QUERY)
         request = await this.#withVersions(request, identity)
       const ofText = held && (await this.#judgeText(run, request, held))
       // Only a read that comes again is worth listing the tables, which a migration keeps changing.
@@ -329,7 +326,7 @@ export class Engine implements DuckDbEngine {
   }
 
   /** Runs an insert without BEGIN and COMMIT. Returns null if the statement needs them. */
-  async #insertQuickly(run: QueryRun, request: NamedRequest): Promise<Started | null> {
+  async #insertQuickly(run: QueryRun, request: InspectedRequest): Promise<Started | null> {
     const [{ schema }, { outline }] = [this.writers, request.inspection]
     if (schema?.quickInserts.get(outline) !== true) return null
     const { isSerializable, locks } = readMarks(request.sql)
@@ -355,13 +352,13 @@ export class Engine implements DuckDbEngine {
 
   #checkMarks(
     run: Pick<QueryRun, 'call'>,
-    request: NamedRequest,
+    request: InspectedRequest,
     schema: SchemaIdentity,
     access: Access,
   ): Promise<void> {
     return checkMarks(request.sql, {
       schema,
-      prepare: (sql) => prepareStatement(run, { sql }, request),
+      prepare: (sql) => prepareStatement(run, sql, request),
       query: this.#isFile ? queryOn(run) : null,
       isWrite: access === 'write',
     })
@@ -369,7 +366,7 @@ export class Engine implements DuckDbEngine {
 
   async #checkViews(
     run: Pick<QueryRun, 'call'>,
-    { inspection }: NamedRequest,
+    { inspection }: InspectedRequest,
     schema: SchemaIdentity,
   ): Promise<void> {
     if (!this.#isFile || this.#writeRefusal !== null) return
@@ -378,7 +375,10 @@ export class Engine implements DuckDbEngine {
   }
 
   /** Turns `SCHEMA_VERSION_QUERY` into a query that returns its answer. */
-  async #withVersions(request: NamedRequest, schema: SchemaIdentity): Promise<NamedRequest> {
+  async #withVersions(
+    request: InspectedRequest,
+    schema: SchemaIdentity,
+  ): Promise<InspectedRequest> {
     const version = (await this.#tables?.version()) ?? versionOf(schema)
     return {
       ...request,
@@ -386,7 +386,7 @@ export class Engine implements DuckDbEngine {
     }
   }
 
-  #runOn(connection: EngineConnection, request: NamedRequest, signal: AbortSignal): QueryRun {
+  #runOn(connection: EngineConnection, request: InspectedRequest, signal: AbortSignal): QueryRun {
     this.#running.set(connection, request)
     return new QueryRun({
       connection,
@@ -419,6 +419,7 @@ export class Engine implements DuckDbEngine {
     const connection = await this.#transactionPool.acquire(signal)
     let changesSchema = false
     const before = this.writers.schema
+    const computedNames = new ComputedNames()
     const transaction = await DuckDbTransaction.begin({
       connection,
       writers: access === 'write' ? this.writers : null,
@@ -430,13 +431,17 @@ export class Engine implements DuckDbEngine {
         if (access === 'write') this.#handleWrite(changesSchema)
         this.#transactionPool.release(connection, state)
       },
-      start: (statement, request, writer) => {
+      start: async (statement, request, writer) => {
         changesSchema ||= writer !== null && kindOfWrite(request) !== 'rows'
         if (writer !== null) writer.isMigration = isMigration
         const schema = writer?.schema ?? readSchema
-        return this.#startInTransaction(statement, asStatement(request), writer, tables, schema)
+        const inspected = await this.#inspect(asStatement(request))
+        // The classifier knows today's catalog. An older snapshot may still hold temporary tables.
+        if (before === null || before !== this.writers.schema)
+          await computedNames.check(inspected.sql, queryOn(statement))
+        return await this.#startInTransaction(statement, inspected, writer, tables, schema)
       },
-      translate: (error) => this.#failures.translate(error, signal, NO_STATEMENT),
+      translate: (error) => this.#failures.translate(error, signal, ''),
     })
     // A reader whose version of the schema is unknown has one of its own.
     const isKnown = this.#isFile && before !== null && before === this.writers.schema
@@ -446,12 +451,12 @@ export class Engine implements DuckDbEngine {
 
   async #startInTransaction(
     statement: TransactionStatement,
-    asked: EngineRequest,
+    request: InspectedRequest,
     writer: Writer | null,
     tables: TransactionTables | null,
     schema: SchemaIdentity,
   ): Promise<EngineResult> {
-    const [inspection, request] = await this.#inspect(asked)
+    const { inspection } = request
     const { access, references } = inspection
     if (references !== null) tables?.check(references)
     if (access === 'write' && writer === null) throw readOnlyTransactionError({ started: 'no' })
@@ -494,7 +499,7 @@ export class Engine implements DuckDbEngine {
 
   async #openAsWriter(
     run: Run,
-    request: NamedRequest,
+    request: InspectedRequest,
     access: Access,
     writer: Writer,
   ): Promise<[ResultEncoder, readonly QueryWarning[]]> {
@@ -517,10 +522,11 @@ export class Engine implements DuckDbEngine {
     return [new ResultEncoder(result, run, hiddenColumns), warnings]
   }
 
-  async #describe(run: Pick<QueryRun, 'call' | 'end'>, text: NamedRequest): Promise<EngineResult> {
-    const described = await describeStatement(text.sql, (sql) =>
-      prepareStatement(run, sql === text.sql ? text : { sql }, text),
-    )
+  async #describe(
+    run: Pick<QueryRun, 'call' | 'end'>,
+    text: InspectedRequest,
+  ): Promise<EngineResult> {
+    const described = await describeStatement(text.sql, (sql) => prepareStatement(run, sql, text))
     await run.end()
     return described
   }

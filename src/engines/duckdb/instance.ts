@@ -12,8 +12,8 @@ import { sqlString } from '../../sql/quoting.ts'
 const TEMP_BYTES_MAX_DEFAULT = 8 * 2 ** 30
 
 /**
- * Settings that keep the answers of DuckDB 1.5, which earlier releases ran. Programs rely on these
- * answers, and nodes of both kinds may serve copies of one database.
+ * Settings that keep the rules of DuckDB 1.5. Stored views, macros, defaults and checks rely on
+ * these rules. Without them, `x -> x + 1` or a division by zero in a view would fail.
  */
 export const RELEASED_BEHAVIOUR = {
   error_on_division_by_zero: false,

@@ -2,7 +2,7 @@
  * All that the engine knows of one version of a database's schema. Each list is read at its first
  * use. The queries call functions by their full names, because a macro may hide a short one.
  */
-import { LruMap } from '../../base/core/lru-map.ts'
+import { createCache } from '../../base/core/cache.ts'
 import { parseTableRecord } from '../../sql/table-record.ts'
 import { fold } from '../../sql/names.ts'
 
@@ -56,13 +56,13 @@ type List = ReadonlyMap<string, readonly string[][]>
 
 export class SchemaVersion {
   /** The outlines of statements that have run in a read-only transaction. */
-  readonly provenReads = new LruMap<true>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
+  readonly provenReads = createCache<true>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
   /** The plans of reads with parameters whose marks fit this version, by their text. */
-  readonly readPlans = new LruMap<Opening>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
+  readonly readPlans = createCache<Opening>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
   /** The outlines of updates that have changed few rows the last time. */
-  readonly smallUpdates = new LruMap<true>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
+  readonly smallUpdates = createCache<true>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
   /** Counts the successes of each single write by its outline, until `isQuickInsert` answers. */
-  readonly quickInserts = new LruMap<number | boolean>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
+  readonly quickInserts = createCache<number | boolean>(ENTRIES_MAX, KEY_CHARACTERS_MAX)
   readonly #lists = new Map<keyof typeof LISTS, List>()
   #keys: readonly ForeignKey[] | null = null
 

@@ -1,6 +1,7 @@
 /**
  * Translates DuckDB's errors into MeshErrors. Connections use `errors_as_json` to get positions.
  */
+import { parseJson } from '../../base/json-fields.ts'
 import { MeshError, errorMessage } from '../../base/errors.ts'
 
 /** An error raised by the engine, split into its parts. */
@@ -38,12 +39,8 @@ export function readFailure(error: unknown): EngineFailure {
 }
 
 function parseObject(text: string): Record<string, unknown> | null {
-  try {
-    const value: unknown = JSON.parse(text)
-    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : null
-  } catch {
-    return null // No JSON: an error from before the setting took hold; its text is read instead.
-  }
+  const value = parseJson(text)
+  return typeof value === 'object' ? (value as Record<string, unknown> | null) : null
 }
 
 /** `details`: kind, and where known position (characters from 0), line and column (from 1). */

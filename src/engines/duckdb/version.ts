@@ -1,5 +1,5 @@
 /** The version of DuckDB, for code that must not load it. A test holds it to the library's. */
-export const DUCKDB_VERSION = '2.0.0'
+export const DUCKDB_VERSION = '2.0.1'
 
 /** Whether a version may write files or logs that this one cannot read. Patches do not. */
 export function isNewerDuckDb(version: string): boolean {

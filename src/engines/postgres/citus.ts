@@ -5,7 +5,8 @@
  * `pg_dist_node` may be the same in two clusters. So every member asks the first server in
  * `pg_dist_node` for its `server_id`, which that server's standbys share, too.
  */
-import { background } from '../../base/background.ts'
+import { systemClock } from '../../base/time/system-clock.ts'
+import { waitAtMost } from '../../base/time/clock.ts'
 import { type ClusterMembership, UNKNOWN_CLUSTER } from '../../base/core/clusters.ts'
 import type { CodeQuery } from './statements/code-catalog.ts'
 
@@ -55,12 +56,8 @@ export class CitusMember {
     const isSynced = lacksMetadata === 'f'
     this.#place = row === undefined ? null : { key, group: Number(group), isSynced }
     if (isSynced && this.#known?.key !== key && !this.#isAsking) {
-      const { promise, resolve } = Promise.withResolvers<void>()
-      const timer = setTimeout(resolve, ID_WAIT_MS)
       const sql = group === first ? OWN_ID_QUERY : idQueryAt(Number(first))
-      background(this.#ask(key, sql).finally(resolve))
-      await promise
-      clearTimeout(timer)
+      await waitAtMost(systemClock, ID_WAIT_MS, this.#ask(key, sql))
     }
     const now = this.membership
     if (now?.id !== before?.id || now?.group !== before?.group) this.#onChange()

@@ -5,6 +5,7 @@ import type { Access, FailoverServer, QueryEngine } from '../engine.ts'
 import type { CommitQuestion, Commits } from './commits/recent-commits.ts'
 import type { StandbysAnswer } from './commits/standbys.ts'
 import type { RoleLogin } from './connections/role-login.ts'
+import type { SettingCarrier } from './defaults/custom-names.ts'
 import type { ServerDefaults } from './defaults/server-defaults.ts'
 import type { ServerMember } from './list/server-set.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
@@ -40,7 +41,7 @@ export interface PostgresEngine extends QueryEngine, KindSource, Omit<ServerMemb
   onChange(listener: () => void): () => void
   readonly failover: FailoverServer
   readonly watch: Pick<ServerWatch, 'state' | 'wal' | 'poll' | 'cause'>
-  readonly defaults: Pick<ServerDefaults, 'primary' | 'unmatched' | 'stamp' | 'read'>
+  readonly defaults: Pick<ServerDefaults, 'carry' | 'primary' | 'unmatched' | 'stamp' | 'read'>
   lagMs(): number | null
   /** The shortest recent round trip to the server; null before its first answer. */
   readonly roundTripMs: number | null
@@ -56,6 +57,8 @@ export interface PostgresEngine extends QueryEngine, KindSource, Omit<ServerMemb
   askCommits: (question: CommitQuestion) => Promise<Commits | null>
   /** The owner sets this too. See `SynchronousStandbys.lasting`. */
   lasting: (position: string) => Promise<string>
+  /** The owner sets this too, since it knows the replicas. */
+  carriedSettings: SettingCarrier
   /** Call it when the primary may have restarted or changed. */
   forgetProofs(): void
   /** Implements `Copy.standbys`. */

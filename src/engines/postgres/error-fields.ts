@@ -3,6 +3,7 @@
  * the next step for it.
  */
 import { MeshError, type MeshErrorInit } from '../../base/errors.ts'
+import { faultOfSqlState, isFileDenied, RAISING_SOURCE } from '../copy-faults.ts'
 
 /** The server's field, and its name in the details of an error. */
 const FIELDS: ReadonlyArray<readonly [field: string, name: string]> = [
@@ -68,9 +69,12 @@ export function endsSession(error: unknown): boolean {
 
 /** `sql` is the text that the position refers to. */
 export function serverDetails(error: unknown, sql: string): Record<string, string | number> {
+  const isRaised = (error as { readonly file?: string }).file === RAISING_SOURCE
   const details: Record<string, string | number> = {
     kind: codeOf(error),
     ...locationOf(error, sql),
+    ...(deniesFile(error) && { reason: 'file-denied' }),
+    ...(isRaised && faultOfSqlState(codeOf(error)) !== null && { reason: 'raised' }),
   }
   for (const [field, name] of FIELDS) {
     const value = (error as Readonly<Record<string, unknown>>)[field]
@@ -84,7 +88,12 @@ export function serverDetails(error: unknown, sql: string): Record<string, strin
 export function stepFor(error: unknown): Pick<MeshErrorInit, 'nextStep'> {
   const { hint } = error as { readonly hint?: unknown }
   if (typeof hint === 'string' && hint !== '') return { nextStep: hint }
-  return stepIn(STEPS, codeOf(error))
+  if (!deniesFile(error)) return stepIn(STEPS, codeOf(error))
+  return { nextStep: 'Check the owner of the server’s files, and whether its disk is read-only.' }
+}
+
+function deniesFile(error: unknown): boolean {
+  return isFileDenied(codeOf(error), (error as { readonly file?: string }).file)
 }
 
 /** The next step for a server that cannot be reached, or that refuses the node. */

@@ -1,7 +1,6 @@
 /** Combines the role that a server claims with the one that the mesh gives it. */
 import { background } from '../../base/background.ts'
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
-import { writePosition } from '../../query-protocol/core/position.ts'
 import type {
   AskedPosition,
   DatabaseRole,
@@ -9,7 +8,6 @@ import type {
   PrimaryState,
   UnlessSilent,
 } from '../engine.ts'
-import { NEXT_TRANSACTION_QUERY } from './commits/recent-commits.ts'
 import { HistoryCheck } from './history-check.ts'
 import type { ServerWatch } from './server-watch.ts'
 
@@ -80,13 +78,6 @@ export class PostgresFailover implements FailoverServer {
 
   position(): Promise<string | null> {
     return this.#watch().position()
-  }
-
-  async nextTransaction(): Promise<string | null> {
-    const { report } = this.#watch().state
-    if (report === null || this.role !== 'primary') return null
-    const id = (await this.#watch().queryServer(NEXT_TRANSACTION_QUERY, []))?.[0]?.[0]
-    return typeof id === 'string' ? writePosition({ ...report, lsn: BigInt(id) }) : null
   }
 
   followWriter(hasWriter: () => boolean): void {

@@ -19,9 +19,10 @@ import { cancelByKey } from './connections/cancel-request.ts'
 import { ClientPool } from './pool/client-pool.ts'
 import type { PooledConnection } from './pool/pooled-connection.ts'
 import { readerTarget, type ConnectionTarget } from './connections/connection-target.ts'
-import { rolesMismatch, type RoleLogin } from './connections/role-login.ts'
+import { roleRequired, type RoleLogin } from './connections/role-login.ts'
 import { RoleVerifiers } from './connections/role-verifiers.ts'
 import { TimelineCheck } from './connections/timeline-check.ts'
+import { NO_REPLICAS } from './defaults/custom-names.ts'
 import { readLogin } from './defaults/login-reading.ts'
 import { ServerDefaults } from './defaults/server-defaults.ts'
 import type { PostgresEngine, PostgresOptions, ServerRole } from './engine-options.ts'
@@ -41,6 +42,7 @@ import { TypeCatalog } from './results/type-catalog.ts'
 import {
   isConnectionLost,
   isMisjudged,
+  isWordlessLoss,
   meshErrorOf,
   refusesLogin,
   unreachableError,
@@ -87,12 +89,14 @@ export class Engine implements PostgresEngine {
   readonly #transactionPool: ClientPool
   readonly #pools: ReadonlySet<ClientPool>
   readonly #links: ServerLinks
+  readonly #life = new ServerLife(() => this.#watch)
   readonly #timelines: TimelineCheck
   readonly #watch: ServerWatch
   readonly #positions: ServerPositions
   readonly defaults: ServerDefaults
   askCommits: PostgresEngine['askCommits'] = () => Promise.resolve(null)
   lasting: PostgresEngine['lasting'] = (position) => Promise.resolve(position)
+  carriedSettings = NO_REPLICAS
   readonly #classifier: StatementClassifier
   readonly #types: TypeCatalog
   readonly #verifiers: RoleVerifiers
@@ -139,7 +143,7 @@ export class Engine implements PostgresEngine {
       isForSession: target.pool === 'session',
       termsOf: (user) => this.#verifiers.termsOf(user),
       cancel: (on) => this.#cancel(on),
-      server: new ServerLife(() => this.#watch),
+      server: this.#life,
       code: {
         ask: async () => (this.#watch.isHost ? await this.#askCode(VERSION_QUERY) : null),
         roundTripMs: () => this.roundTripMs ?? 0,
@@ -190,6 +194,10 @@ export class Engine implements PostgresEngine {
         return true
       },
       onOutdated: () => this.vacate(),
+      hasLoginBefore: (epoch) =>
+        [...this.#pools].some(({ connections }) =>
+          connections.some((on) => on.defaultsEpoch < epoch),
+        ),
       onChange: () => this.#notify(),
       clock: systemClock,
       log,
@@ -211,14 +219,13 @@ export class Engine implements PostgresEngine {
     })
     const query = this.#watch.query.bind(this.#watch)
     this.#classifier = new StatementClassifier(
-      query,
       // Only routing says that it can do without an answer. Verdicts about rights wait for theirs.
       (sql, isNeeded) =>
         isNeeded === false
           ? this.failover.unlessSilent(() => this.#askCode(sql))
           : this.#askCode(sql, isNeeded),
       shareParser(),
-      (ask) => this.failover.unlessSilent(ask),
+      () => this.carriedSettings,
     )
     this.#types = new TypeCatalog(query)
     this.#verifiers = new RoleVerifiers({
@@ -246,6 +253,7 @@ export class Engine implements PostgresEngine {
       cancel: (on) => this.#cancel(on),
       poll: () => this.#watch.poll(),
       isPrimary: () => this.role === 'primary',
+      hasWriter: () => this.failover.hasWriter(),
       results: reads.results,
       forget: () => {
         this.#forget()
@@ -362,6 +370,10 @@ export class Engine implements PostgresEngine {
     return new Promise((resolve) => this.#positions.whenCurrent(resolve))
   }
 
+  receivedPosition(): Promise<string | null> {
+    return this.#positions.received()
+  }
+
   whenPositionKnown(finish: Finish<string>): void {
     this.#positions.whenCurrent(finish)
   }
@@ -422,6 +434,7 @@ export class Engine implements PostgresEngine {
   }
 
   async roleOf(name: string): Promise<ServerRole | null> {
+    if (name === this.#pool.limits.names.user) return { nodeRole: name, isOtherRole: false }
     const [nodeRole, isOther] = (await this.#watch.queryServer(ROLE_QUERY, [name]))?.[0] ?? []
     return typeof nodeRole === 'string' ? { nodeRole, isOtherRole: isOther === 't' } : null
   }
@@ -431,7 +444,7 @@ export class Engine implements PostgresEngine {
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {
-    const inspection = await this.#classifier.inspect(request.sql)
+    const inspection = await this.#classifier.inspect(request.sql, false, request.isWrite)
     const { access } = inspection
     this.#checkServing(access)
     if (this.role !== 'primary') checkFitsReplica(inspection, request)
@@ -462,8 +475,7 @@ export class Engine implements PostgresEngine {
     role?: RoleLogin,
     isReadOnly = false,
   ): Promise<ServerLink> {
-    if (this.hasServerRoles !== (role !== undefined))
-      throw rolesMismatch(this.database, 'the node beside its server', role !== undefined)
+    if (this.hasServerRoles && role === undefined) throw roleRequired(this.database)
     this.#checkServing(access)
     try {
       const reader = isReadOnly && role === undefined ? this.#reader : null
@@ -516,9 +528,13 @@ export class Engine implements PostgresEngine {
     // Poll now, so that the next query finds the server marked as down, or as a replica. If it is
     // known to be down, a poll would only delay the retry of a read on another copy.
     const mayPoll = run.access === 'write' || this.isReady()
+    const mayHaveCrashed =
+      run.isConnecting !== true && !request.signal.aborted && isWordlessLoss(error)
+    const hasCrashed = mayHaveCrashed && (await this.#life.hasCrashed())
     if ((isConnectionLost(error) && mayPoll) || codeOf(error) === '25006') await this.#watch.poll()
     const reported = meshErrorOf(error, {
       ...run,
+      hasCrashed,
       sql: request.sql,
       access: run.isConnecting === true ? 'read' : run.access,
       // Among several writers, a write that has reached one server goes to no other.
@@ -558,7 +574,6 @@ export class Engine implements PostgresEngine {
 
   /** Clears the catalog caches, because a write may have changed the catalog. */
   #forget(): void {
-    this.#classifier.forget()
     this.#types.forget()
     this.#headers.forget()
   }

@@ -13,6 +13,10 @@ export interface FailedRun {
   readonly isConnecting?: boolean
   /** The write was rolled back, because it ended before its commit was sent. */
   readonly isUndone?: boolean
+  /** A rollback undoes all that the write can do. */
+  readonly mayRepeat?: boolean
+  /** A process of the server has just died. */
+  readonly hasCrashed?: boolean
   /** The statement's timeout has passed. */
   readonly isOverdue?: boolean
   /** The statement belongs to a transaction across databases. */
@@ -44,16 +48,28 @@ const NEVER_SENT = /is not queryable$/
 /** A wrong role or password, a missing database or right, or no free connection. */
 const LOGIN_REFUSED = /^(?:28...|3D000|42501|53300)$/
 
+/**
+ * Whether a statement has raised the error, in a session that goes on. Functions and foreign
+ * servers use the codes of lost connections and refused logins too.
+ */
+function isOfStatement(error: unknown): boolean {
+  const { severity, where } = (error ?? {}) as { severity?: string; where?: string }
+  // The severity may be translated. A server that ends a running statement also gives its context.
+  return severity === 'ERROR' || (where !== undefined && !codeOf(error).startsWith('57P'))
+}
+
 /** Whether the error means that the server is unavailable, whatever the statement was. */
 export function isConnectionLost(error: unknown): boolean {
   const code = codeOf(error)
   // 08P01 is a protocol violation by its name, and a wrong number of parameters in practice.
-  return (
-    code === '' ||
-    (code.startsWith('08') && code !== '08P01') ||
-    code.startsWith('28') ||
-    CONNECTION_LOST.has(code)
-  )
+  const isLoss = code === '' || /^(?:08(?!P01)|28)/.test(code) || CONNECTION_LOST.has(code)
+  return isLoss && !isOfStatement(error)
+}
+
+/** Whether the connection has ended without an error from the server. */
+export function isWordlessLoss(error: unknown): boolean {
+  const isSent = !NEVER_SENT.test(textOf(error)) && !(error instanceof MeshError)
+  return isSent && isConnectionLost(error) && !('severity' in Object(error))
 }
 
 function faultOf(code: string): string {
@@ -94,16 +110,21 @@ export function meshErrorOf(error: unknown, run: FailedRun): MeshError {
   const code = codeOf(error)
   const message = textOf(error)
   // A running statement gets 53400 for a limit such as temp_file_limit.
-  if (code === '53300' || (code === '53400' && run.isConnecting === true))
+  if (
+    (code === '53300' && !isOfStatement(error)) ||
+    (code === '53400' && run.isConnecting === true)
+  )
     return new MeshError(
       'ERR_OVERLOADED',
       `the database server takes no more connections: ${message}`,
       { details: { started: 'no', sqlState: code }, cause: error, ...refusalStepFor(error) },
     )
   if (isConnectionLost(error) || run.isConnecting === true) return lostError(message, run, error)
-  if (code === '57014') return stoppedError(message, run, error)
+  const isRaised = (error as { readonly routine?: string }).routine === 'exec_stmt_raise'
+  if (code === '57014' && !isRaised) return stoppedError(message, run, error)
   // A recovery conflict on a replica cancelled the read. It can succeed elsewhere, or later.
-  if (code.startsWith('40') && run.access === 'read') return lostError(message, run, error)
+  if (code.startsWith('40') && run.access === 'read' && !isRaised)
+    return lostError(message, run, error)
   if (code === '40001' || code === '40P01')
     return new MeshError('ERR_TRANSACTION_CONFLICT', message, {
       details: { kind: code },
@@ -144,12 +165,10 @@ function unwritableError(message: string, run: FailedRun, cause: unknown): MeshE
   })
 }
 
-function lostError(
-  message: string,
-  { access, delivered, isUndone }: FailedRun,
-  cause: unknown,
-): MeshError {
-  if (access === 'write' && isUndone !== true && !NEVER_SENT.test(message))
+function lostError(message: string, run: FailedRun, cause: unknown): MeshError {
+  const { access, delivered, isUndone, isConnecting, mayRepeat, hasCrashed } = run
+  const wasSent = isConnecting !== true && !NEVER_SENT.test(message)
+  if (access === 'write' && isUndone !== true && wasSent)
     return new MeshError(
       'ERR_QUERY_AMBIGUOUS',
       `the connection to the database server broke while the write was under way: ${message}`,
@@ -159,11 +178,23 @@ function lostError(
     return new MeshError('ERR_QUERY_BROKEN', `the database server ended the result: ${message}`, {
       cause,
     })
+  if (access === 'write' && wasSent && mayRepeat !== true)
+    return new MeshError(
+      'ERR_TRANSACTION_LOST',
+      `the connection to the database server broke before the write was committed: ${message}`,
+      {
+        nextStep:
+          'Check what its functions have done outside of the transaction, and send it again.',
+        cause,
+      },
+    )
+  const loss = !isWordlessLoss(cause) ? 'ended' : hasCrashed === true ? 'crashed' : 'lost'
+  const sqlState = codeOf(cause)
   return new MeshError(
     'ERR_NOT_SERVING',
     `the database server could not run it: ${message}${passwordNote(cause)}`,
     {
-      details: { started: 'no', ...(codeOf(cause) === '' ? {} : { sqlState: codeOf(cause) }) },
+      details: { started: 'no', ...(sqlState !== '' && { sqlState }), ...(wasSent && { loss }) },
       cause,
       ...refusalStepFor(cause),
     },
@@ -178,7 +209,6 @@ function stoppedError(message: string, run: FailedRun, cause: unknown): MeshErro
       'the deadline passed, and the database server stopped the statement',
       { details: { started: run.access === 'read' ? 'no' : 'unknown' }, cause },
     )
-  if (run.access === 'read') return lostError(message, run, cause)
   return new MeshError('ERR_SQL', message, {
     details: { kind: '57014' },
     nextStep: 'Somebody cancelled it at the server, which undid it.',

@@ -8,6 +8,7 @@ import { FAR_MS, type Finish } from '../../base/time/shared-question.ts'
 import {
   isAtOrBefore,
   isSameTimeline,
+  laterPosition,
   parseLsn,
   readPosition,
   writeLsn,
@@ -77,6 +78,18 @@ const REPLAYED_QUERY = `SELECT pg_catalog.pg_last_wal_replay_lsn()::text,
   (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver),
   pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot()), ${STARTED_US},
   pg_catalog.pg_last_wal_receive_lsn()::text`
+
+/**
+ * A log that breaks off within a record ends at a page, and its rest is never replayed. A replica
+ * without a receiver knows of no end. In both cases it has all once its recovery waits for more.
+ */
+const RECEIVED_QUERY = `SELECT CASE
+    WHEN (lsn - '0/0') % pg_catalog.current_setting('wal_block_size')::int > 0 THEN lsn
+    WHEN EXISTS (SELECT FROM pg_catalog.pg_stat_get_activity(NULL) WHERE backend_type = 'startup'
+      AND wait_event IN ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval')) THEN '0/0'
+    ELSE lsn END::text,
+  pg_catalog.pg_last_wal_replay_lsn()::text
+  FROM pg_catalog.pg_last_wal_receive_lsn() AS lsn WHERE pg_catalog.pg_is_in_recovery()`
 
 /** Maximum wait for replay. Healthy replicas lag less; beyond it the primary responds sooner. */
 const REPLAY_WAIT_MS = 100
@@ -181,6 +194,17 @@ export class ServerPositions {
     if (this.#committed?.snapshot !== snapshot)
       this.#committed = { snapshot, position: this.#addLandmark(row) }
     return this.#committed.position
+  }
+
+  /** Implements `QueryEngine.receivedPosition`. */
+  async received(): Promise<string | null> {
+    const { watch, history } = this.#deps
+    const lineage = lineageOf(watch.state)
+    if (lineage === null || watch.state.isSeveral === true || history?.isAstray === true)
+      return null
+    const [row = []] = (await watch.queryServer(RECEIVED_QUERY, [])) ?? []
+    const [received = null, replayed = null] = row.map((lsn) => positionAt(lineage, lsn))
+    return received === null || replayed === null ? null : laterPosition(received, replayed)
   }
 
   /** Takes an answer to `COMMITTED_QUERY`, and returns its position. */

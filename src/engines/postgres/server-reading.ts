@@ -23,11 +23,15 @@ export interface ServerReading extends Omit<ReplicaReading, 'primary' | 'isPrima
 /** The primary's position, and the timeline that it writes. */
 export type PrimaryReading = NonNullable<ReplicaReading['primary']> & { readonly timeline: number }
 
+/** PostgreSQL 19 lists a receiver that is still connecting, and tells that only to `pg_monitor`. */
+const MAY_BE_CONNECTING = '?'
 const COLUMNS = `r.recovering,
     pg_last_wal_replay_lsn(),
     pg_last_wal_receive_lsn(),
     extract(epoch FROM clock_timestamp() - pg_last_xact_replay_timestamp()) * 1000,
-    EXISTS (SELECT FROM pg_catalog.pg_stat_wal_receiver WHERE pid IS NOT NULL),
+    (SELECT CASE WHEN status IN ('starting', 'connecting') THEN 'f'
+        WHEN status IS NULL AND pg_catalog.current_setting('server_version_num')::int >= 190000 THEN '${MAY_BE_CONNECTING}'
+        ELSE 't' END FROM pg_catalog.pg_stat_wal_receiver WHERE pid IS NOT NULL),
     (SELECT extract(epoch FROM clock_timestamp() - last_msg_receipt_time) * 1000 FROM pg_catalog.pg_stat_wal_receiver)`
 /** The last column of each reading that has positions. */
 const LONG_READS = `pg_catalog.current_setting('hot_standby_feedback', true) = 'on'
@@ -84,7 +88,8 @@ export function readServer(row: ReadonlyArray<string | null>, askedMs = 0): Serv
     replayed: positionOf(replayed),
     received: positionOf(received),
     commitAgeMs: numberOf(commitAgeMs),
-    hasReceiver: hasReceiver === 't',
+    hasReceiver: hasReceiver === 't' || hasReceiver === MAY_BE_CONNECTING,
+    mayBeConnecting: hasReceiver === MAY_BE_CONNECTING,
     receiverSilentMs: numberOf(silentMs),
     lineage:
       typeof system === 'string' && typeof timeline === 'string'

@@ -118,6 +118,8 @@ interface ConnectionUse {
 }
 
 export class ServerWatch {
+  /** Says whether the server has ended the latest connection because a process had died. */
+  fate = { hasCrashed: false }
   readonly #deps: ServerWatchDeps
   #state = DOWN
   #freshness = new Freshness()
@@ -284,6 +286,7 @@ export class ServerWatch {
       handleReading: (reading, primary) => this.#handleReading(use, reading, primary),
       nextPollMs: () => this.#nextPollMs(),
       handleLost: (error) => this.#handleLost(error),
+      handleCrash: () => (this.fate.hasCrashed = true),
       handleMissing: () => {
         this.#deps.onMissing?.()
         // The delay lets a node that serves all databases close this one without a warning.
@@ -298,6 +301,7 @@ export class ServerWatch {
     background(this.#leave())
     this.#login = login
     this.#connects++
+    this.fate = { hasCrashed: false }
     return (this.#use = use)
   }
 
@@ -376,8 +380,12 @@ export class ServerWatch {
   }
 
   #read(reading: ServerReading, primary: PrimaryReading | null): ServerState {
-    const { isPrimary, hasPositions, hasReceiver, lineage } = reading
+    const { isPrimary, hasPositions, hasReceiver } = reading
     const before = this.#state.report
+    let { lineage } = reading
+    // A replica never returns to an older timeline. But it may show one once its receiver has gone.
+    if (lineage !== null && lineage.startedUs === before?.startedUs)
+      lineage = { ...lineage, timeline: Math.max(lineage.timeline, before.timeline) }
     const nowMs = performance.now()
     if (isPrimary || !hasPositions || (before !== null && before.system !== lineage?.system))
       this.#freshness = new Freshness()

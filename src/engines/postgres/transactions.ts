@@ -43,6 +43,8 @@ export interface TransactionsDeps {
   /** Polls the server's state at once. */
   readonly poll: () => Promise<void>
   readonly isPrimary: () => boolean
+  /** Whether the database has a primary now, here or elsewhere. */
+  readonly hasWriter: () => boolean
   readonly results: RunResults
   /** Clears the catalog caches. */
   readonly forget: () => void
@@ -106,7 +108,7 @@ export class Transactions {
           pool.release(on, state, true)
           releaseSlot()
         },
-        traitsOf: (sql) => classifier.traitsOf(sql),
+        savepointOf: (sql) => classifier.savepointOf(sql),
         start: (run, request) =>
           this.#start(run, request, {
             access,
@@ -145,6 +147,8 @@ export class Transactions {
       throw readOnlyTransactionError({ started: 'no' })
     if (inspection.asksPrimary === true && !this.#deps.isPrimary())
       throw primaryReadError('transaction')
+    if (inspection.unreplicated === 'setting' && !this.#deps.isPrimary() && this.#deps.hasWriter())
+      throw primaryReadError('transaction', 'a custom setting')
     if (isReadOnly) {
       checkStrings(request.sql, on.reported)
       await this.#deps.classifier.checkHarmless(request.sql)

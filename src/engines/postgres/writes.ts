@@ -40,6 +40,7 @@ export async function executeWrite(
       access: 'write',
       isConnecting: write === null,
       isUndone: write?.mayBeCommitted !== true,
+      mayRepeat: inspection.mayRepeat,
       isOverdue,
       delivered,
     })

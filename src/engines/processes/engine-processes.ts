@@ -5,7 +5,6 @@
  */
 import { socketPathBeside } from '../../base/local/runtime-file.ts'
 import { background } from '../../base/background.ts'
-import type { Compaction } from '../duckdb/file/compact-file.ts'
 import type { DatabaseToOpen } from './messages.ts'
 import { type MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
@@ -195,8 +194,8 @@ export class EngineProcesses {
     await this.#sharedProcess().ask('checkpoint', { database, path })
   }
 
-  /** Rewrites a DuckDB file that nobody serves, if most of it is unused. */
-  async compact(path: string): Promise<Compaction> {
+  /** See `compactFile`. */
+  async compact(path: string): Promise<string | null> {
     return await this.#sharedProcess().ask('compact', { path })
   }
 

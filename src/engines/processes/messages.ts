@@ -6,7 +6,6 @@ import { isErrorCode, MeshError } from '../../base/errors.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
 import type { Access } from '../engine.ts'
 import type { DuckDbOptions, WrittenSince } from '../duckdb/duckdb-options.ts'
-import type { Compaction } from '../duckdb/file/compact-file.ts'
 import type { OwnStatement } from '../duckdb/memory-content.ts'
 
 export interface DatabaseToOpen extends Omit<DuckDbOptions, 'log'> {
@@ -41,7 +40,7 @@ export interface EngineCommands {
     readonly gives: null
   }
   checkpoint: EngineCommands['create']
-  compact: { readonly takes: { readonly path: string }; readonly gives: Compaction }
+  compact: { readonly takes: { readonly path: string }; readonly gives: string | null }
   advance: { readonly takes: { readonly database: string }; readonly gives: null }
   release: {
     readonly takes: {

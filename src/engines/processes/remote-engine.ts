@@ -6,12 +6,13 @@
  * the process again is refused for a while. A write may have taken effect, and is not retried.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { LruMap } from '../../base/core/lru-map.ts'
+import { raceSignal } from 'race-signal'
+import { createCache } from '../../base/core/cache.ts'
 import type { Classified, EngineCommand, EngineCommands } from './messages.ts'
 import type { WrittenSince } from '../duckdb/duckdb-options.ts'
 import type { OwnStatement } from '../duckdb/memory-content.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../../base/time/clock.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
 import type {
   Access,
@@ -26,7 +27,6 @@ import type { EngineResult } from '../../query-protocol/results/encoded-result.t
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { TIMEOUT_MS_MAX } from '../../query-protocol/wire/messages.ts'
-import { unlessAborted } from '../../base/unless-aborted.ts'
 import type { EngineProcess } from './engine-process.ts'
 import type { EngineProcesses, EnteredProcess, DatabaseSpec } from './engine-processes.ts'
 import { FileReadiness, isPathError } from './file-readiness.ts'
@@ -112,7 +112,7 @@ export class RemoteEngine implements QueryEngine {
   readonly #key: string
   readonly #spec: DatabaseSpec
   readonly #deps: RemoteEngineDeps
-  readonly #statements = new LruMap<Classified>(STATEMENTS_MAX)
+  readonly #statements = createCache<Classified>(STATEMENTS_MAX)
   readonly #definitions = new StoredDefinitions()
   readonly #suspects: SuspectQueries
   readonly #readiness: FileReadiness
@@ -497,7 +497,8 @@ export class RemoteEngine implements QueryEngine {
     work: () => Promise<Work<T>>,
   ): Promise<T> {
     this.#suspects.check(this.#deps.clock.nowMs(), query)
-    if (this.#retriesEnded !== null) await this.#waitForRetries(this.#retriesEnded.promise)
+    if (this.#retriesEnded !== null)
+      await waitAtMost(this.#deps.clock, RETRY_WAIT_MS, this.#retriesEnded.promise)
     try {
       return (await work()).value
     } catch (error) {
@@ -556,13 +557,6 @@ export class RemoteEngine implements QueryEngine {
     this.#suspects.handleDeath(this.#deps.clock.nowMs(), query, message)
   }
 
-  async #waitForRetries(ended: Promise<void>): Promise<void> {
-    const late = Promise.withResolvers<void>()
-    const timer = this.#deps.clock.setTimer(RETRY_WAIT_MS, late.resolve)
-    await Promise.race([ended, late.promise])
-    timer.cancel()
-  }
-
   /** Distinguishes the end of the process from errors that the engine reports. */
   async #explainEnd(error: unknown, process: EngineProcess): Promise<unknown> {
     if (!(error instanceof MeshError) || !isBreak(error)) return error
@@ -584,7 +578,7 @@ export class RemoteEngine implements QueryEngine {
 
 async function unlessCancelled<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   try {
-    return await unlessAborted(promise, signal)
+    return await raceSignal(promise, signal)
   } catch (error) {
     if (!signal.aborted || error instanceof MeshError) throw error
     throw notStarted('ERR_QUERY_CANCELLED', 'the caller cancelled the query')

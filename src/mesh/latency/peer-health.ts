@@ -4,7 +4,7 @@ import type { PeerLoads } from '../load/core/peer-loads.ts'
 import type { LoadView } from '../load/views.ts'
 import type { Member } from '../membership/core/types.ts'
 import type { PeerLatencies } from './core/peer-latencies.ts'
-import { peerStatus, type PeerStatus, type StatusThresholds } from './core/peer-status.ts'
+import { peerStatus, type StatusThresholds, type PeerStatusVerdict } from './core/peer-status.ts'
 import type { TwoHopRoute } from './core/two-hop.ts'
 
 export interface PeerHealthDeps {
@@ -14,11 +14,6 @@ export interface PeerHealthDeps {
   readonly isAllowed: (peerId: string) => boolean
   /** Load thresholds come from `monitor`, since they may change while the node runs. */
   readonly thresholds: Pick<StatusThresholds, 'latencyMs' | 'failures'>
-}
-
-export interface Assessment {
-  readonly status: PeerStatus
-  readonly reason: string | null
 }
 
 export class PeerHealth {
@@ -59,7 +54,7 @@ export class PeerHealth {
       route = null,
       database,
     }: { readonly route?: TwoHopRoute | null; readonly database?: string } = {},
-  ): Assessment {
+  ): PeerStatusVerdict {
     const { latencies, loads, isAllowed } = this.#deps
     const { peerId } = signed.record
     if (!isAllowed(peerId))

@@ -81,7 +81,6 @@ export class Comparisons {
       await reconcile(peerId, AbortSignal.timeout(ROUND_MS_MAX))
       counters.comparisons++
     } catch (error) {
-      // Members of an earlier version may not know the protocol.
       counters.comparisonFailures++
       this.#deps.log.debug({ peerId, err: error }, `comparing ${name} failed`)
     }

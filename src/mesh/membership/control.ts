@@ -2,7 +2,6 @@
 import { flag, nameOf } from '../../base/control/fields.ts'
 import { method } from '../../base/control/methods.ts'
 import { MeshError } from '../../base/errors.ts'
-import { listText } from '../../base/list-text.ts'
 import { findMember, type NamedMember } from './member-lookup.ts'
 import type { MembershipPlane } from './open-membership.ts'
 import type { ForceLeaveView, MemberView, ReachabilityView } from './views.ts'
@@ -64,7 +63,7 @@ export async function forceLeave(
     )
     throw new MeshError(
       'ERR_MEMBER_ALIVE',
-      `${name} is ${isReturning ? 'responding again' : (member?.state ?? 'alive')}; only a failed member can be removed${namesakes.length === 0 ? '' : `, such as ${listText(namesakes.map((other) => other.name))}`}`,
+      `${name} is ${isReturning ? 'responding again' : (member?.state ?? 'alive')}; only a failed member can be removed${namesakes.length === 0 ? '' : `, such as ${new Intl.ListFormat('en-GB').format(namesakes.map((other) => other.name))}`}`,
       {
         ...(member?.state === 'suspect'
           ? {

@@ -12,6 +12,7 @@ import type {
   MembershipEffect,
   Packet,
   SavedMember,
+  Update,
 } from './core/types.ts'
 import type { GossipVerdict } from '../transport/libp2p/gossip.ts'
 import type { Mesh } from '../transport/libp2p/mesh.ts'
@@ -146,7 +147,7 @@ export class MembershipDriver {
       this.#counters.updatesUnverified += decoded.unverified
       const { updates, broken = [], ...packet } = decoded.value
       if (packet.probe?.kind === 'ack') this.#deps.onAck?.(packet.probe.sequence)
-      const permitted = permittedUpdates(updates, from, this.#deps.mayRemove)
+      const permitted = this.#permitted(updates, from)
       this.#perform(
         this.#membership.handlePacket(this.#nowMs, from, { ...packet, updates: permitted }),
       )
@@ -251,13 +252,18 @@ export class MembershipDriver {
       return 'ignore'
     }
     this.#counters.announcementsReceived++
-    const permitted = permittedUpdates(updates, from, this.#deps.mayRemove)
+    const permitted = this.#permitted(updates, from)
     this.#perform(this.#membership.handleUpdates(this.#nowMs, { from, updates: permitted }))
     // A record that fits into no datagram has not reached the other leaves.
     const roomBytes = this.#deps.datagrams.payloadBytesMax - PACKET_OVERHEAD_BYTES
     const isOversized = updates.some((update) => updateBytes(update) > roomBytes)
     if (isOversized && this.#membership.topology.leaves.has(from)) return 'accept'
     return relayVerdict(this.#membership, from, recipients)
+  }
+
+  #permitted(updates: readonly Update[], from: string): readonly Update[] {
+    const { oldPeers, mayRemove } = this.#deps
+    return permittedUpdates(oldPeers.admittedUpdates(updates), from, mayRemove)
   }
 
   #renewLinks(): void {

@@ -1,6 +1,5 @@
 /** The sentences of member events. core/members/event-reasons.ts words their reasons. */
 import { formatDuration } from '../../base/core/duration-text.ts'
-import { listText } from '../../base/list-text.ts'
 import type { MemberEventView } from './views.ts'
 
 /**
@@ -60,5 +59,7 @@ function after(ms: number | null): string {
 }
 
 function confirmers({ confirmedBy }: Pick<MemberEventView, 'confirmedBy'>): string {
-  return confirmedBy.length === 0 ? '' : `, confirmed by ${listText(confirmedBy)}`
+  return confirmedBy.length === 0
+    ? ''
+    : `, confirmed by ${new Intl.ListFormat('en-GB').format(confirmedBy)}`
 }

@@ -3,7 +3,7 @@
  * which peers this node accepts. Later planes subscribe to `listeners` before `start`.
  */
 import { resolveName } from '../../base/net/resolve-name.ts'
-import { loadKeyring } from './keys/keyring-file.ts'
+import { addKey, generateKey, type Keyring, loadKeyring } from './keys/keyring-file.ts'
 import {
   loadMemberSnapshot,
   saveMemberSnapshot,
@@ -37,6 +37,8 @@ import { ReachabilityService } from './reachability/reachability.ts'
 import { writeHostPort } from '../../base/options/values.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { memberEventView } from './to-views.ts'
+import { wireVersion } from '../transport/cluster.ts'
+import { canTellUsers } from '../../base/callers/own-user.ts'
 import { softwareBuild, softwareVersion } from '../../base/version.ts'
 import type { MeshError } from '../../base/errors.ts'
 import { Displacement } from './displacement.ts'
@@ -63,7 +65,6 @@ import type { MemberOptions } from './options.ts'
 import type { PartitionEventView, QuorumEventView } from './partitions/views.ts'
 import type { MemberEventView, NameConflictEventView } from './views.ts'
 
-const wireVersion = 1
 /** Probes share the wake-up of the beat. They follow its work, which would delay their acks. */
 const AFTER_BEAT_MS = 1
 
@@ -137,7 +138,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
     const { listen, chooseHost, target } = await joinAtStart(given)
     const options = { ...given.options, listen }
     const deps = { ...given, options }
-    const keyring = await loadKeyring(dataDir)
+    const keyring = await keyringAtStart(options, dataDir)
     // A node that waits on loopback needs the same protection as on its address.
     checkExposure(given.options, keyring.keys.length)
     const { advertise } = options
@@ -181,7 +182,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       { ...deps, ...table, loaded: keyring, listeners },
       closers,
     )
-    const { access, permissions, keyring: keys } = accessControl
+    const { access, oldPeers, permissions, keyring: keys } = accessControl
     const { members, memory } = table
     const verifier = createRecordVerifier()
     const saved = await loadMemberRecords(dataDir, {
@@ -204,8 +205,14 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       log,
       isAllowed: access.isAllowed,
       mayRemove: (peerIds) => permissions.allows('settings', peerIds),
+      oldPeers,
       listeners,
     })
+    const sync = async (peerId: string): Promise<boolean> => {
+      const isSynced = await driver.sync(peerId)
+      oldPeers.check(peerId)
+      return isSynced
+    }
     const watches = watchMembers(deps, closers, { ...table, listeners, driver })
     closers.keep('membership', driver)
     closers.keep('own addresses', own)
@@ -226,7 +233,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       log,
       dial: (address, signal) => mesh.dial(address, signal),
       resolve: (host) => resolveName(host, { clock }),
-      sync: (peerId) => driver.sync(peerId),
+      sync,
     })
     closers.keep('seeds', seeds)
     const stopJoining = (): void => seeds.stop()
@@ -249,7 +256,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
     })
     const addressWatch = closers.keep('address watch', new AddressWatch({ check, clock, log }))
     const { peerId } = mesh
-    const joining = openJoining({ ...deps, ...table, access, keys, driver, seeds }, closers)
+    const joining = openJoining({ ...deps, ...table, access, keys, sync, seeds }, closers)
     const reachability = new ReachabilityService({
       selfPeerId: peerId,
       mesh,
@@ -326,6 +333,20 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       }),
     }
   })
+}
+
+/**
+ * Without a key, only the node's own Unix user may join. Where the system cannot tell users apart,
+ * the first node therefore creates a key, which `--join` hands to the others.
+ */
+async function keyringAtStart(
+  { insecure, seeds, join }: MembershipDeps['options'],
+  dataDir: string,
+): Promise<Keyring> {
+  const keyring = await loadKeyring(dataDir)
+  const isFirst = seeds.length === 0 && join === null
+  if (keyring.keys.length > 0 || insecure || !isFirst || (await canTellUsers())) return keyring
+  return await addKey(dataDir, generateKey(), { use: true })
 }
 
 async function openTable(
@@ -505,6 +526,7 @@ function createPartitions(
     clock,
     log,
     members: () => expectedMembers(members, clock.nowMs(), counts),
+    counts,
     isSelfCounted: () => counts(members.self.record),
     publish,
     onSpreading: (isSpreading) => {

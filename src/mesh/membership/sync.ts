@@ -22,6 +22,7 @@ import {
   syncBytesMax,
 } from './wire/sync.ts'
 import { withoutDeniedEntries } from './access/denied-peer-filter.ts'
+import type { OldPeers } from './access/old-peers.ts'
 import { type MayRemove, permittedEntries } from './access/removals.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 
@@ -60,6 +61,7 @@ export interface SyncDriverDeps {
   readonly log: Log
   readonly perform: (effects: readonly MembershipEffect[]) => void
   readonly mayRemove: MayRemove
+  readonly oldPeers: Pick<OldPeers, 'admittedUpdates' | 'admittedEntries'>
 }
 
 export class SyncDriver {
@@ -179,8 +181,12 @@ export class SyncDriver {
    * a suspicion at once.
    */
   #handleEntries(from: string, message: SyncRequest | SyncAnswer): void {
-    const { membership, clock, perform, mayRemove } = this.#deps
-    const entries = permittedEntries(syncEntriesIn(message), from, mayRemove)
+    const { membership, clock, perform, mayRemove, oldPeers } = this.#deps
+    const entries = permittedEntries(
+      oldPeers.admittedEntries(syncEntriesIn(message)),
+      from,
+      mayRemove,
+    )
     if (!this.#isStopped) perform(membership.handleSync(clock.nowMs(), { from, entries }))
   }
 

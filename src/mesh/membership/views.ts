@@ -11,10 +11,7 @@ import type { PeerStatus } from '../latency/core/peer-status.ts'
 import type { LoadView } from '../load/views.ts'
 
 /** A member record without its key bytes, which JSON cannot hold. */
-export type MemberRecordView = Omit<MemberRecord, 'datagramPublicKey' | 'labels'> & {
-  /** Absent at a node of version 0.2. */
-  readonly labels?: MemberRecord['labels']
-}
+export type MemberRecordView = Omit<MemberRecord, 'datagramPublicKey'>
 
 export interface NameConflictEventView {
   readonly type: 'name-conflict' | 'name-conflict-ended'

@@ -19,7 +19,7 @@ import {
 } from './core/types.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
-import { isUnknownProtocol, type PeerStreams } from '../../base/streams/streams.ts'
+import type { PeerStreams } from '../../base/streams/streams.ts'
 import {
   decodeMessagesFrame,
   encodeConfirmation,
@@ -99,8 +99,8 @@ export class MessageDriver {
         this.#pump(peerId)
       },
       onRoom: (peerId) => this.#pump(peerId),
-      onBroken: (peerId, side, error) => {
-        if (side === 'out') this.#handleBroken(peerId, error)
+      onBroken: (peerId, side) => {
+        if (side === 'out') this.#outbox.handleBroken(peerId)
       },
     })
   }
@@ -178,12 +178,6 @@ export class MessageDriver {
   #transmit(peerId: string, frame: Uint8Array): void {
     if (peerId !== this.#deps.selfPeerId) this.#channels.send(peerId, frame)
     else queueMicrotask(guarded(() => this.#receive(peerId, frame)))
-  }
-
-  #handleBroken(peerId: string, error: Error | null): void {
-    if (isUnknownProtocol(error))
-      this.#perform(this.#outbox.forget(peerId, { kind: 'unsupported' }))
-    else this.#outbox.handleBroken(peerId)
   }
 
   #receive(peerId: string, bytes: Uint8Array): void {

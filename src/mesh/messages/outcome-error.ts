@@ -45,12 +45,6 @@ export function outcomeError(
         { details },
       )
     }
-    case 'unsupported':
-      return new MeshError(
-        'ERR_PEER_VERSION',
-        `${name} runs a version without messages, so the ${what} was not sent`,
-        { details: { ...details, handled: 'no' } },
-      )
     case 'stopped':
       return new MeshError('ERR_NODE_STOPPED', `the node stopped before the end of the ${what}`, {
         details,

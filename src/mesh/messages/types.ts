@@ -46,7 +46,7 @@ export interface Messages {
    * of the error is `no` if no handler has run, else `maybe`. Do not change the bytes of a body
    * before the promise settles.
    * @throws MeshError ERR_PEER_UNREACHABLE, ERR_MESSAGE_UNCONFIRMED, ERR_NO_HANDLER,
-   * ERR_HANDLER_FAILED, ERR_FORBIDDEN, ERR_OVERLOADED, ERR_PEER_VERSION, ERR_MESSAGE_CANCELLED,
+   * ERR_HANDLER_FAILED, ERR_FORBIDDEN, ERR_OVERLOADED, ERR_MESSAGE_CANCELLED,
    * ERR_MESSAGE_TOO_LARGE, ERR_MEMBER_UNKNOWN, ERR_OPTION_INVALID, ERR_NODE_STOPPED
    */
   send(to: string, type: string, body?: unknown, options?: MessageOptions): Promise<void>

@@ -1,5 +1,5 @@
 /** The IP addresses of this host, and those that a listener on every address announces. */
-import { isIP } from 'node:net'
+import { BlockList, isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 
 export interface HostAddress {
@@ -41,17 +41,37 @@ export function hostAddresses(): HostAddress[] {
 }
 
 /** Whether other hosts can reach this one by IPv6 alone. */
-export function isIpv6Only(addresses: readonly HostAddress[]): boolean {
+function isIpv6Only(addresses: readonly HostAddress[]): boolean {
   const outside = addresses.filter(
     ({ link, host }) => !isLoopback(host) && !linkLocal.test(host) && !virtualLink.test(link),
   )
   return outside.length > 0 && outside.every(({ host }) => isIP(host) === 6)
 }
 
+/** Whether an IP address is one of these, however it is spelt. */
+export function isAmong(address: string, addresses: readonly HostAddress[]): boolean {
+  const familyOf = (host: string): 'ipv4' | 'ipv6' => (isIP(host) === 6 ? 'ipv6' : 'ipv4')
+  const list = new BlockList()
+  for (const { host } of addresses) list.addAddress(host, familyOf(host))
+  return list.check(address, familyOf(address))
+}
+
 /**
- * The hosts that a listener on `0.0.0.0` or `::` announces, the most promising first: nodes of
- * earlier builds probe only the first. Loopback comes last, and shows peers that the node listens
- * on every address.
+ * Returns why other hosts would come by IPv6, and so miss a listener on `0.0.0.0`; otherwise null.
+ * @param advertised the host in `--advertise`
+ */
+export function reasonForIpv6(
+  advertised: string | undefined,
+  addresses: readonly HostAddress[],
+): string | null {
+  if (advertised !== undefined && isIP(advertised) === 6 && isAmong(advertised, addresses))
+    return `this node advertises the IPv6 address ${advertised}`
+  return isIpv6Only(addresses) ? 'this host has only IPv6 addresses' : null
+}
+
+/**
+ * The hosts that a listener on `0.0.0.0` or `::` announces, the most promising first. Loopback
+ * comes last, and shows peers that the node listens on every address.
  * @param preferred the address that is known to reach other members
  */
 export function announcedHosts(

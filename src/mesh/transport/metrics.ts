@@ -132,10 +132,11 @@ export const transportMetrics: Metrics<TransportSnapshot> = [
       version: 'meshRefusedVersion',
       cluster: 'meshRefusedCluster',
       key: 'meshRefusedKey',
+      user: 'meshRefusedUser',
       denied: 'meshRefusedDenied',
       junk: 'meshRefusedJunk',
     },
-    'Inbound connections refused in the handshake. reason: version, cluster (label), key, denied (by the peer lists) or junk.',
+    'Inbound connections refused in the handshake. reason: version, cluster (label), key, user (a different Unix user without a key), denied (by the peer lists) or junk.',
   ),
   counted('dials', 'meshDials', 'Outbound connection attempts.'),
   counted(

@@ -6,7 +6,7 @@
  * Nothing is sent twice: when a stream breaks, its frames are lost, and the protocol that uses the
  * channel recovers.
  */
-import { LruMap } from '../../base/core/lru-map.ts'
+import { createCache } from '../../base/core/cache.ts'
 import { background, guarded } from '../../base/background.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -69,7 +69,7 @@ export class PeerChannels {
   readonly #deps: PeerChannelsDeps
   readonly #outbound = new Map<string, Outbound>()
   readonly #inbound = new Set<ByteStream>()
-  readonly #failures = new LruMap<Failure>(FAILURES_MAX)
+  readonly #failures = createCache<Failure>(FAILURES_MAX)
   #isStopped = false
 
   constructor(deps: PeerChannelsDeps) {

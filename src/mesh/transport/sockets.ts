@@ -11,9 +11,10 @@ import {
   announcedHosts,
   type HostAddress,
   hostAddresses,
-  isIpv6Only,
+  isAmong,
   isLoopback,
   isWildcard,
+  reasonForIpv6,
 } from './host-addresses.ts'
 import { tcpMultiaddr } from './libp2p/connections/address.ts'
 import { MESH_LIMITS } from './libp2p/limits.ts'
@@ -54,7 +55,9 @@ interface Sockets {
   readonly datagrams: MovableDatagrams
 }
 
-/** @throws MeshError ERR_INSECURE_LISTEN, ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE */
+/**
+ * @throws MeshError ERR_INSECURE_LISTEN, ERR_OPTION_INVALID, ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE
+ */
 export async function openSockets(options: SocketOptions, deps: SocketDeps): Promise<Sockets> {
   const { host, port } = options.listen
   checkExposure(options, deps.clusterKeys.length)
@@ -83,24 +86,38 @@ export async function openSockets(options: SocketOptions, deps: SocketDeps): Pro
 }
 
 /**
- * Widens `0.0.0.0` to both IP versions on a host that has only IPv6, where the node could announce
- * nothing but 127.0.0.1. Without a cluster key that would admit strangers, so it only warns.
+ * Widens `0.0.0.0` to both IP versions if other hosts come by IPv6. Without a cluster key that
+ * would admit strangers, so the address stays.
+ * @throws MeshError ERR_OPTION_INVALID if nothing would listen at the advertised address
  */
 export function hostToBind(
   { listen: { host, port }, advertise }: Pick<TransportOptions, 'listen' | 'advertise'>,
   addresses: readonly HostAddress[],
   { clusterKeys, log }: Pick<SocketDeps, 'clusterKeys' | 'log'>,
 ): string {
-  if (host !== '0.0.0.0' || advertise !== null || !isIpv6Only(addresses)) return host
-  if (clusterKeys.length === 0) {
-    log.warn(
-      { host },
-      `this host has only IPv6 addresses, so no other host reaches ${host}; set --listen [::]:${port}`,
-    )
-    return host
+  const reason = host === '0.0.0.0' ? reasonForIpv6(advertise?.host, addresses) : null
+  if (reason !== null && clusterKeys.length > 0) {
+    log.info({ host }, `${reason}, so the node listens on [::], not ${host}`)
+    return '::'
   }
-  log.info({ host }, `this host has only IPv6 addresses, so the node listens on [::], not ${host}`)
-  return '::'
+  const remedy = `--listen [::]:${port}`
+  if (advertise !== null && hasOtherVersion(host, advertise.host)) {
+    const message = `this node advertises ${advertise.host}, but listens on ${host}, which has another IP version`
+    // A proxy in front of this host may forward one version to the other.
+    if (isAmong(advertise.host, addresses))
+      throw new MeshError('ERR_OPTION_INVALID', message, {
+        nextStep: `Set ${remedy}, or advertise an IPv${isIP(host)} address.`,
+      })
+    log.warn({ host }, `${message}; unless a proxy forwards that address, set ${remedy}`)
+  } else if (reason !== null)
+    log.warn({ host }, `${reason}, so no other host reaches ${host}; set ${remedy}`)
+  return host
+}
+
+/** `::` takes both versions. A listener on loopback may be waiting for its own address. */
+function hasOtherVersion(listening: string, advertised: string): boolean {
+  if (listening === '::' || isLoopback(listening)) return false
+  return isIP(listening) !== 0 && isIP(advertised) !== 0 && isIP(listening) !== isIP(advertised)
 }
 
 /** @throws MeshError ERR_INSECURE_LISTEN when strangers could join through the address */
@@ -133,7 +150,7 @@ function portsToTry(
 
 /** Opens UDP and TCP on one port. */
 async function openPair(
-  { listen: { host }, advertise, cluster, connectionsMax, pingTimeoutMs }: SocketOptions,
+  { listen: { host }, advertise, cluster, insecure, connectionsMax, pingTimeoutMs }: SocketOptions,
   { identity, clusterKeys, clock, log, random, metrics }: SocketDeps,
   port: number,
 ): Promise<Sockets> {
@@ -156,6 +173,7 @@ async function openPair(
       port: datagrams.local.port,
       clusterKeys,
       cluster,
+      insecure,
       ...(advertise === null
         ? {}
         : { announce: [tcpMultiaddr(advertise.host, advertise.port ?? 0).toString()] }),

@@ -6,7 +6,7 @@ import type { Signal } from './core/alert-book.ts'
 export function clientSignals(
   node: string,
   waits: readonly WaitView[],
-  { pauses = [] }: Pick<MonitoredStatus, 'pauses'>,
+  { pauses }: Pick<MonitoredStatus, 'pauses'>,
 ): Signal[] {
   return [
     ...waits.map(({ database, clients, longestMs }): Signal => ({

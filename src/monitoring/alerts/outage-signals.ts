@@ -19,7 +19,7 @@ export function outageSignals(
   return [
     ...agreementSignals(node, status, members),
     ...meshSignals(facts),
-    ...serverSignals(node, status.listedServers ?? [], facts.databases),
+    ...serverSignals(node, status.listedServers, facts.databases),
     ...writeSignals(node, status),
     ...logSignals(node, status),
     ...transactionSignals(node, status),

@@ -12,7 +12,7 @@ const STEP_DOWN_MS = 60_000
 /** Returns one signal per database, whether its second primary takes writes or is refused. */
 export function primarySignals(
   members: readonly MemberView[],
-  { refusedPrimaries = [] }: Pick<MonitoredStatus, 'refusedPrimaries'>,
+  { refusedPrimaries }: Pick<MonitoredStatus, 'refusedPrimaries'>,
 ): Signal[] {
   const isFormer = (node: string | null, database: string): boolean =>
     (members.find(({ name }) => name === node)?.record.databases ?? []).some(

@@ -4,7 +4,7 @@ import type { Signal } from './core/alert-book.ts'
 
 export function transactionSignals(
   node: string,
-  { transactionsInDoubt = [] }: Pick<MonitoredStatus, 'transactionsInDoubt'>,
+  { transactionsInDoubt }: Pick<MonitoredStatus, 'transactionsInDoubt'>,
 ): Signal[] {
   return transactionsInDoubt.map(({ database, reason }) => ({
     rule: 'transactionInDoubt',

@@ -55,7 +55,7 @@ function seenByFollowers(status: MonitoredStatus): Outage[] {
 }
 
 function pauses(status: MonitoredStatus): Outage[] {
-  return (status.pauses ?? []).map(({ database }) => ({ database, text: `${database} is paused` }))
+  return status.pauses.map(({ database }) => ({ database, text: `${database} is paused` }))
 }
 
 function policyOutage({ quorum: { hasQuorum, policy } }: MonitoredStatus): string[] {

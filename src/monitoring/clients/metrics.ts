@@ -31,7 +31,7 @@ export const poolingMetrics: Metrics<PoolingSnapshot> = [
     'postgres_paused_clients',
     ['database'],
     'Clients and queries that a pause holds at this node. database: its name; only a paused one has a series.',
-    ({ pauses = [] }) => pauses.map(({ database, waiting }) => [{ database }, waiting]),
+    ({ pauses }) => pauses.map(({ database, waiting }) => [{ database }, waiting]),
   ),
 ]
 

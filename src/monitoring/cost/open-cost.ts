@@ -6,7 +6,6 @@ import { errorMessage } from '../../base/errors.ts'
 import { readJsonFile, writeJsonFile } from '../../base/files/json-file.ts'
 import { type Fields, isListOf, parseFields } from '../../base/json-fields.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
-import { isUnknownProtocol } from '../../base/streams/streams.ts'
 import { collectAnswers, REQUEST_TIMEOUT_MS } from '../../mesh/membership/ask-members.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
@@ -122,8 +121,7 @@ async function askAll({ membership, memberViews }: CostDeps, own: Counts): Promi
       if (counts !== null) return counts
       throw new Error(typeof refusal === 'string' ? refusal.slice(0, 500) : 'a malformed answer')
     },
-    (error) =>
-      isUnknownProtocol(error) ? 'its version does not count costs' : errorMessage(error),
+    errorMessage,
   )
   const rows = merged(asked.flatMap(({ answer }) => answer?.rows ?? []))
   return {

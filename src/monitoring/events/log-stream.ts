@@ -7,7 +7,7 @@
  * place; it never holds the node back.
  */
 import { errorMessage } from '../../base/errors.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { EventView, LogLineLevel, MonitorLine } from './views.ts'
 import { ReaderQueue } from './event-stream.ts'
@@ -98,10 +98,7 @@ export class LogStream {
       monitor.reportLoss()
       monitor.push({ kind: 'end', reason })
     }
-    const timeout = Promise.withResolvers<void>()
-    const timer = this.#clock.setTimer(timeoutMs, timeout.resolve)
-    await Promise.race([gone, timeout.promise])
-    timer.cancel()
+    await waitAtMost(this.#clock, timeoutMs, gone)
   }
 
   #handleLine(level: LogLineLevel, fields: object, message: string): void {

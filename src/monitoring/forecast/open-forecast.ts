@@ -140,8 +140,7 @@ export function openForecast(deps: ForecastDeps): ForecastPlane {
     },
     view: async () => {
       const restored = tryRestore(Infinity).then(() => true)
-      await waitAtMost(clock, VIEW_WAIT_MS, restored)
-      if (!(await Promise.race([restored, Promise.resolve(false)])))
+      if ((await waitAtMost(clock, VIEW_WAIT_MS, restored)) === undefined)
         return { node: options.name, series: [], problem: STILL_READING }
       const series = [null, ...databases.names()].flatMap((name) => {
         const forecaster = name === null ? forecasts.cpu : forecasts.databases.get(name)

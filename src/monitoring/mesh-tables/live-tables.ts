@@ -172,7 +172,7 @@ export const LIVE_TABLES: readonly LiveTable[] = [
         ({ latency, wallOffsetMs }) =>
           latency === null ? null : wallOffsetMs + latency.lastCheckMs,
       ],
-      ['labels', 'MAP(VARCHAR, VARCHAR)', ({ record }) => record.labels ?? {}],
+      ['labels', 'MAP(VARCHAR, VARCHAR)', ({ record }) => record.labels],
     ],
   ),
   liveTable('members', ({ inspection }) => inspection.members(), [
@@ -196,7 +196,7 @@ export const LIVE_TABLES: readonly LiveTable[] = [
     ['is_flapping', 'BOOLEAN', ({ flapping }) => flapping],
     ['probation_until', 'TIMESTAMPTZ', ({ probationUntilWallMs }) => probationUntilWallMs],
     ['removed_by', 'VARCHAR', ({ removedBy }) => removedBy],
-    ['labels', 'MAP(VARCHAR, VARCHAR)', ({ record }) => record.labels ?? {}],
+    ['labels', 'MAP(VARCHAR, VARCHAR)', ({ record }) => record.labels],
   ]),
   liveTable('events', ({ inspection }) => inspection.recentEvents(), [
     ['occurred_at', 'TIMESTAMPTZ', ({ atWallMs }) => atWallMs],
@@ -272,7 +272,7 @@ export const LIVE_TABLES: readonly LiveTable[] = [
   liveTable(
     'databases',
     ({ inspection }) =>
-      inspection.databases().flatMap(({ name, path, copies, differences = [] }) =>
+      inspection.databases().flatMap(({ name, path, copies, differences }) =>
         copies.map((copy) => ({
           ...copy,
           database: name,

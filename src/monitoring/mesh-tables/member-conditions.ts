@@ -2,6 +2,7 @@
  * Finds the tables of a query that have a condition on `node`, in DuckDB's own syntax tree, with
  * the conditions that members can apply to their rows themselves.
  */
+import { isMapping } from '../../base/json-fields.ts'
 
 /** Part of a syntax tree as `json_serialize_sql` writes it. */
 export type Tree = Readonly<Record<string, unknown>>
@@ -28,7 +29,7 @@ export function askedTables(tree: Tree, scope: Scope): AskedTable[] {
   const found: AskedTable[] = []
   const visit = (value: unknown): void => {
     if (Array.isArray(value)) for (const item of value) visit(item)
-    if (!isTree(value)) return
+    if (!isMapping(value)) return
     if (value['type'] === 'SELECT_NODE') found.push(...askedIn(value, scope))
     for (const inner of Object.values(value)) visit(inner)
   }
@@ -39,7 +40,7 @@ export function askedTables(tree: Tree, scope: Scope): AskedTable[] {
 }
 
 function askedIn({ from_table: from, where_clause: where }: Tree, scope: Scope): AskedTable[] {
-  if (!isTree(from) || !isTree(where)) return []
+  if (!isMapping(from) || !isMapping(where)) return []
   const { tables, isInner } = tablesIn(from)
   const conditions = conjuncts(where)
   return tables.flatMap((reference): AskedTable[] => {
@@ -80,7 +81,7 @@ function askedIn({ from_table: from, where_clause: where }: Tree, scope: Scope):
 function tablesIn(from: Tree): { readonly tables: readonly Tree[]; readonly isInner: boolean } {
   if (from['type'] === 'BASE_TABLE') return { tables: [from], isInner: true }
   if (from['type'] !== 'JOIN') return { tables: [], isInner: true }
-  const sides = [from['left'], from['right']].filter(isTree).map(tablesIn)
+  const sides = [from['left'], from['right']].filter(isMapping).map(tablesIn)
   return {
     tables: sides.flatMap(({ tables }) => tables),
     isInner: from['join_type'] === 'INNER' && sides.every(({ isInner }) => isInner),
@@ -89,14 +90,14 @@ function tablesIn(from: Tree): { readonly tables: readonly Tree[]; readonly isIn
 
 function conjuncts(where: Tree): Tree[] {
   return where['type'] === 'CONJUNCTION_AND' && Array.isArray(where['children'])
-    ? where['children'].filter(isTree).flatMap(conjuncts)
+    ? where['children'].filter(isMapping).flatMap(conjuncts)
     : [where]
 }
 
 /** Columns outside of subqueries, each as its lower-case name and then its table, if given. */
 function columnsOf(value: unknown): string[][] {
   if (Array.isArray(value)) return value.flatMap(columnsOf)
-  if (!isTree(value)) return []
+  if (!isMapping(value)) return []
   if (value['class'] === 'COLUMN_REF')
     return [(value['column_names'] as string[]).map((name) => name.toLowerCase()).reverse()]
   return Object.entries(value).flatMap(([key, inner]) =>
@@ -115,7 +116,7 @@ function movable(condition: Tree, parameters: readonly unknown[], column: string
     if (Array.isArray(value)) return value.map((item) => move(item, isInside))
     // JSON in JavaScript rounds larger numbers.
     if (typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER) isMovable = false
-    if (!isTree(value)) return value
+    if (!isMapping(value)) return value
     if (value['class'] === 'PARAMETER') {
       const parameter = parameters[Number(value['identifier']) - 1]
       if (typeof parameter === 'string') return constant(parameter)
@@ -174,7 +175,7 @@ export function selection(form: Tree, table: string, conditions: readonly Tree[]
 /** Drops positions in the text, which JavaScript rounds. */
 function withoutPositions(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutPositions)
-  if (!isTree(value)) return value
+  if (!isMapping(value)) return value
   const { query_location: _, query_location_length: __, ...rest } = value
   return Object.fromEntries(
     Object.entries(rest).map(([key, inner]) => [key, withoutPositions(inner)]),
@@ -183,16 +184,12 @@ function withoutPositions(value: unknown): unknown {
 
 function namesOfWith(value: unknown): string[] {
   if (Array.isArray(value)) return value.flatMap(namesOfWith)
-  if (!isTree(value)) return []
-  const map = isTree(value['cte_map']) ? value['cte_map']['map'] : null
+  if (!isMapping(value)) return []
+  const map = isMapping(value['cte_map']) ? value['cte_map']['map'] : null
   const own = Array.isArray(map) ? map.map((entry: Tree) => String(entry['key']).toLowerCase()) : []
   return [...own, ...Object.values(value).flatMap(namesOfWith)]
 }
 
 function textOrNull(value: unknown): string | null {
   return typeof value === 'string' && value !== '' ? value : null
-}
-
-function isTree(value: unknown): value is Tree {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

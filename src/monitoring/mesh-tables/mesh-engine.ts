@@ -5,12 +5,12 @@
  * A client that may read only its own statements gets a database of its own, which never holds
  * those of others. So no query, however it names a table and whenever it runs, can reach them.
  */
+import { raceSignal } from 'race-signal'
 import { MeshError } from '../../base/errors.ts'
 import type { EngineProcesses } from '../../engines/processes/engine-processes.ts'
 import { RemoteEngine } from '../../engines/processes/remote-engine.ts'
-import { unlessAborted } from '../../base/unless-aborted.ts'
 import type { NodeInspection } from '../inspection.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../../base/time/clock.ts'
 import type { Access, EngineRequest, QueryEngine } from '../../engines/engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
@@ -24,7 +24,7 @@ import {
   openingContent,
   readsHistory,
 } from './mesh-tables.ts'
-import { LruMap } from '../../base/core/lru-map.ts'
+import { createCache } from '../../base/core/cache.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { audienceOf } from '../../queries/log/recorded-statement.ts'
 
@@ -61,7 +61,7 @@ export class MeshEngine implements QueryEngine {
   readonly isPrivate = true
   /** The tables with the statements of all clients. */
   #all: Tables | null = null
-  readonly #ofAudience = new LruMap<Tables>(AUDIENCES_MAX)
+  readonly #ofAudience = createCache<Tables>(AUDIENCES_MAX)
   readonly #memberSlots = new Semaphore({ slots: MEMBER_QUERIES_MAX, waitingMax: 0 })
   readonly #started = Promise.withResolvers<void>()
 
@@ -119,7 +119,7 @@ export class MeshEngine implements QueryEngine {
 
   async classify(sql: string, signal: AbortSignal = noSignal): Promise<Access> {
     // A node accepts queries a moment before its operations have started.
-    await unlessAborted(this.#started.promise, signal)
+    await raceSignal(this.#started.promise, signal)
     const access = await this.#open().engine.classify(sql, signal)
     if (access === 'read') return 'read'
     throw new MeshError(
@@ -206,7 +206,8 @@ export class MeshEngine implements QueryEngine {
     const pooling = readsPooling ? await sources.inspection.pooling.ofMembers() : []
     const statements = liveStatements(tables, { ...sources, leases, copies, cost, pooling })
     if (readsHistory(tables)) {
-      await this.#flushed(sources)
+      // With a hanging disk, older data are better than no answer.
+      await waitAtMost(sources.clock, FLUSH_WAIT_MS, sources.flush())
       statements.push(...(await currentHistoryStatements(sources.dataDir, this.#nodeName(sources))))
     }
     if (statements.length > 0) await engine.define(statements, signal)
@@ -214,14 +215,6 @@ export class MeshEngine implements QueryEngine {
 
   #nodeName({ inspection }: MeshSources): string {
     return inspection.members().find(({ local }) => local)?.name ?? ''
-  }
-
-  /** Waits at most 2 s: with a hanging disk, older data are better than no answer. */
-  async #flushed({ clock, flush }: MeshSources): Promise<void> {
-    const { promise: timeout, resolve } = Promise.withResolvers<void>()
-    const timer = clock.setTimer(FLUSH_WAIT_MS, resolve)
-    await Promise.race([flush(), timeout])
-    timer.cancel()
   }
 }
 

@@ -5,7 +5,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import type { SpanExporter } from '@opentelemetry/sdk-trace'
-import { isMapping } from '../../base/json-fields.ts'
+import { isMapping, parseJson } from '../../base/json-fields.ts'
 import type { Log } from '../../base/log.ts'
 import type { Clock } from '../../base/time/clock.ts'
 
@@ -107,13 +107,7 @@ function reasonOf(answer: Answer | null, error: NodeJS.ErrnoException): string {
 
 /** A collector that rejects some spans answers with status 200 and `partialSuccess`. */
 function partialLoss(answer: Answer | null): Loss | null {
-  let body: unknown
-  try {
-    body = JSON.parse(answer?.text ?? '')
-  } catch {
-    // A success needs no body.
-    return null
-  }
+  const body = parseJson(answer?.text ?? '')
   if (!isMapping(body) || !isMapping(body['partialSuccess'])) return null
   const { rejectedSpans, errorMessage } = body['partialSuccess']
   const spans = Number(rejectedSpans)

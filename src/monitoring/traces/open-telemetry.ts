@@ -2,6 +2,7 @@
  * Creates OpenTelemetry spans: sent to an OTLP endpoint if one is configured, otherwise through the
  * application's own SDK if it has registered one, otherwise none.
  */
+import { waitAtMost } from '../../base/time/clock.ts'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import {
   type Context,
@@ -85,10 +86,7 @@ export async function openOtlp({
     tracer: provider.getTracer(tracerName, softwareVersion),
     stop: async () => {
       // An unreachable collector must not delay the node; its spans are lost either way.
-      await Promise.race([
-        provider.shutdown().catch(() => undefined),
-        new Promise((resolve) => setTimeout(resolve, shutdownMsMax).unref()),
-      ])
+      await waitAtMost(systemClock, shutdownMsMax, Promise.allSettled([provider.shutdown()]))
     },
   }
 }

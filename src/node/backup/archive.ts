@@ -3,20 +3,15 @@
  * folder, and last `SHA256SUMS` as `sha256sum` writes it.
  */
 import { createHash, type Hash } from 'node:crypto'
-import { type FileHandle, open, stat } from 'node:fs/promises'
+import { createReadStream } from 'node:fs'
+import { stat } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
-import { errorMessage, MeshError } from '../../base/errors.ts'
+import { pipeline } from 'node:stream/promises'
+import { extract, pack } from 'tar-stream'
+import { errorMessage, MeshError, toError } from '../../base/errors.ts'
 import { areTexts } from '../../base/files/json-file.ts'
-import { fieldsOf } from '../../base/json-fields.ts'
+import { fieldsOf, parseJson } from '../../base/json-fields.ts'
 import { classOf } from './folder-contents.ts'
-import {
-  BLOCK_BYTES,
-  decodeHeader,
-  decodePath,
-  encodeHeader,
-  END_BYTES,
-  paddingBytes,
-} from './tar.ts'
 
 /** Raise it when an older program would restore a new backup wrongly. */
 export const BACKUP_FORMAT = 2
@@ -28,6 +23,9 @@ const TEXT_BYTES_MAX = 2 ** 26
 /** File systems take no longer name for a file or folder. */
 const NAME_BYTES_MAX = 255
 const CHUNK_BYTES = 2 ** 20
+const BLOCK_BYTES = 512
+/** Two empty blocks end a tar archive. */
+const END_BYTES = 2 * BLOCK_BYTES
 const manifestName = 'reedbase-backup.json'
 const sumsName = 'SHA256SUMS'
 
@@ -48,6 +46,8 @@ export interface Manifest {
   readonly origins?: Readonly<Record<string, string>>
   /** Name of the configuration file; null if the backup does not hold it. */
   readonly configFile?: string | null
+  /** The part of `origins` for primaries outside the data folder. Backups up to 0.9.0 lack it. */
+  readonly outsideDatabases?: Readonly<Record<string, string>>
   /** Databases whose current data the backup does not hold. Backups up to 0.4.0 lack this field. */
   readonly gaps?: readonly DatabaseGap[]
 }
@@ -102,21 +102,38 @@ export async function* encodeArchive(
     content: Buffer.from(text),
     modifiedWallMs: manifest.createdWallMs,
   })
+  const archive = pack()
   let sums = ''
-  async function* blocksOf({ content, ...file }: ArchivedFile): AsyncGenerator<Uint8Array> {
-    const { sizeBytes, chunks } = Buffer.isBuffer(content)
+  async function add({ name, content, modifiedWallMs }: ArchivedFile): Promise<void> {
+    const { sizeBytes: size, chunks } = Buffer.isBuffer(content)
       ? { sizeBytes: content.length, chunks: [content] }
       : content
     const hash = createHash('sha256')
-    yield encodeHeader({ ...file, sizeBytes })
-    yield* hashed(chunks, hash)
-    yield Buffer.alloc(paddingBytes(sizeBytes))
-    sums += sumLine(file.name, hash)
+    const mtime = new Date(Math.max(0, modifiedWallMs))
+    await pipeline(
+      hashed(chunks, hash),
+      nodeStream(archive.entry({ name, size, mtime, mode: 0o600 })),
+    )
+    sums += sumLine(name, hash)
   }
-  yield* blocksOf(own(manifestName, `${JSON.stringify(manifest, null, 2)}\n`))
-  for await (const file of files) yield* blocksOf(file)
-  yield* blocksOf(own(sumsName, sums))
-  yield Buffer.alloc(END_BYTES)
+  async function addAll(): Promise<void> {
+    await add(own(manifestName, `${JSON.stringify(manifest, null, 2)}\n`))
+    for await (const file of files) await add(file)
+    await add(own(sumsName, sums))
+    archive.finalize()
+  }
+  const adding = addAll().catch((error: unknown) => archive.destroy(toError(error)))
+  try {
+    yield* archive as AsyncIterable<Uint8Array>
+  } finally {
+    // The caller removes the files that are still being read.
+    await adding
+  }
+}
+
+/** The streams of tar-stream work like Node's, but their types differ. */
+function nodeStream(stream: object): NodeJS.WritableStream {
+  return stream as NodeJS.WritableStream
 }
 
 async function* hashed(
@@ -182,51 +199,45 @@ async function textOf({ sizeBytes, chunks }: StreamedContent): Promise<string> {
 }
 
 async function* entriesOf(path: string): AsyncGenerator<ArchivedFile<StreamedContent>, void, void> {
-  let file: FileHandle | null = null
+  const found = await stat(path).catch((error: unknown) => {
+    throw unreadable(path, error)
+  })
+  if (!found.isFile() || found.size < BLOCK_BYTES) throw notABackup(path)
+  /** The end of the last entry, with its padding. */
+  let end = 0
+  const failure = (error: unknown): MeshError => {
+    if (error instanceof MeshError) return error
+    if (end === 0) return notABackup(path)
+    const isCut = end + END_BYTES > found.size
+    return damaged(path, isCut ? 'it is cut off' : `after byte ${end}: ${errorMessage(error)}`)
+  }
+  async function* chunksOf(entry: AsyncIterable<unknown>): AsyncGenerator<Uint8Array, void, void> {
+    try {
+      yield* entry as AsyncIterable<Uint8Array>
+    } catch (error) {
+      throw failure(error)
+    }
+  }
+  const entries = extract()
+  const file = createReadStream(path, { highWaterMark: CHUNK_BYTES })
+  file.on('error', (error) => entries.destroy(unreadable(path, error))).pipe(nodeStream(entries))
   try {
-    const found = await stat(path)
-    if (!found.isFile() || found.size < BLOCK_BYTES) throw notABackup(path)
-    const source = (file = await open(path, 'r'))
-    const read = async (position: number, bytes: number): Promise<Buffer> => {
-      if (position + bytes > found.size) throw damaged(path, 'it is cut off')
-      return (await source.read(Buffer.alloc(bytes), { position })).buffer
-    }
-    async function* chunksOf(start: number, end: number): AsyncGenerator<Buffer, void, void> {
-      for (let at = start; at < end; at += CHUNK_BYTES)
-        yield await read(at, Math.min(CHUNK_BYTES, end - at))
-    }
-    let longName: string | null = null
-    for (let at = 0; ;) {
-      const block = await read(at, BLOCK_BYTES)
-      if (block.every((byte) => byte === 0)) {
-        await read(at, END_BYTES)
-        return
-      }
-      const header = decodeHeader(block)
-      if (header === null)
-        throw at === 0 ? notABackup(path) : damaged(path, `byte ${at} does not begin a plain file`)
-      const { sizeBytes } = header
-      const end = at + BLOCK_BYTES + sizeBytes
+    for await (const entry of entries) {
+      const { name, size, type, mtime } = entry.header
+      if (type !== 'file' || Number.isNaN(mtime.getTime()))
+        throw end === 0
+          ? notABackup(path)
+          : damaged(path, `${JSON.stringify(name)} is not a plain file`)
+      end = entry.offset + BLOCK_BYTES * (1 + Math.ceil(size / BLOCK_BYTES))
       if (end > found.size) throw damaged(path, 'it is cut off')
-      const content = { sizeBytes, chunks: chunksOf(at + BLOCK_BYTES, end) }
-      if (header.isExtended === true) {
-        longName = decodePath(await textOf(content))
-        if (longName === null)
-          throw at === 0 ? notABackup(path) : damaged(path, `byte ${at} does not begin a name`)
-      } else {
-        yield { ...header, name: longName ?? header.name, content }
-        longName = null
-      }
-      at = end + paddingBytes(sizeBytes)
+      const content = { sizeBytes: size, chunks: chunksOf(entry) }
+      yield { name, content, modifiedWallMs: mtime.getTime() }
     }
+    if (end + END_BYTES > found.size) throw damaged(path, 'it is cut off')
   } catch (error) {
-    if (error instanceof MeshError) throw error
-    throw new MeshError('ERR_BACKUP_FILE', `${path} cannot be read: ${errorMessage(error)}`, {
-      nextStep: 'Check the path and its permissions.',
-      cause: error,
-    })
+    throw failure(error)
   } finally {
-    await file?.close()
+    file.destroy()
   }
 }
 
@@ -235,16 +246,11 @@ async function manifestOf(
   { name, content }: ArchivedFile<StreamedContent>,
 ): Promise<Manifest> {
   if (name !== manifestName) throw notABackup(path)
-  const text = await textOf(content)
-  let value: unknown = null
-  try {
-    value = JSON.parse(text)
-  } catch {
-    // Invalid JSON is reported like any other damage.
-  }
+  const value = parseJson(await textOf(content))
   const { format, version, createdWallMs, peerId, tcpMultiaddrs, cluster, outsideFiles } =
     fieldsOf(value)
   const { databases = [], origins = {}, configFile = null, gaps = [] } = fieldsOf(value)
+  const outsideDatabases = fieldsOf(fieldsOf(value)['outsideDatabases']) as Record<string, string>
   if (typeof format === 'number' && format > BACKUP_FORMAT)
     throw new MeshError(
       'ERR_BACKUP_FILE',
@@ -264,11 +270,13 @@ async function manifestOf(
     Array.isArray(gaps) &&
     gaps.every(isGap) &&
     areTexts(Object.values(fieldsOf(origins))) &&
+    areTexts(Object.values(outsideDatabases)) &&
     (configFile === null || typeof configFile === 'string')
   )
     return {
       ...{ format, version, createdWallMs, peerId, tcpMultiaddrs, cluster, outsideFiles },
       ...{ databases, origins: fieldsOf(origins) as Record<string, string>, configFile, gaps },
+      outsideDatabases,
     }
   throw damaged(path, `${manifestName} is invalid`)
 }
@@ -277,6 +285,13 @@ async function manifestOf(
 function isGap(value: unknown): value is DatabaseGap {
   const { database, kind, file, message } = fieldsOf(value)
   return areTexts([database, kind, message]) && (file === null || typeof file === 'string')
+}
+
+function unreadable(path: string, cause: unknown): MeshError {
+  return new MeshError('ERR_BACKUP_FILE', `${path} cannot be read: ${errorMessage(cause)}`, {
+    nextStep: 'Check the path and its permissions.',
+    cause,
+  })
 }
 
 function notABackup(path: string): MeshError {

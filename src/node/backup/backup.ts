@@ -29,11 +29,12 @@ import {
 } from './archive.ts'
 import { findGaps, type KnownDatabase } from './database-gaps.ts'
 import { checkComplete, peerIdIn } from './folder-check.ts'
-import { classOf, hasListedFiles } from './folder-contents.ts'
+import { classOf, hasListedFiles, OUTSIDE_FOLDER } from './folder-contents.ts'
 import {
   filesOfDatabase,
   findDatabases,
   namedLikeDatabases,
+  nameOtherPrimaries,
   type SavingOptions,
 } from './saved-databases.ts'
 
@@ -89,7 +90,7 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
     ...namesIn(options.databasePaths),
   ]
   const others = present.filter((name) => [null, 'database'].includes(classOf(name)))
-  const databases = !options.withDatabases
+  const inside = !options.withDatabases
     ? []
     : await findDatabases(dataDir, [...own, ...namedLikeDatabases(dataDir, others)]).catch(
         (error: unknown) => {
@@ -97,17 +98,25 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
         },
       )
   const files = state.map(({ name }) => name)
-  const movable = [...namesIn(optionFiles).filter((name) => files.includes(name)), ...databases]
+  const movable = [...namesIn(optionFiles).filter((name) => files.includes(name)), ...inside]
   const named = new Set(movable)
-  const origins = [
-    ...movable.flatMap((name) => folders.map((folder) => [join(folder, name), name] as const)),
-    ...[...namesByPath].filter(([, name]) => movable.includes(name)),
-  ]
   const known = options.knownDatabases
   const knownNames = await namesOf(
     known.flatMap(({ path }) => path ?? []),
     folders,
   )
+  const isSaved = (path: string): boolean => inside.includes(knownNames.get(path) ?? '')
+  const outside = await nameOtherPrimaries(options.withDatabases ? known : [], isSaved, inside)
+  const saved = [
+    ...inside.map((name) => ({ name, path: join(dataDir, name) })),
+    ...Array.from(outside, ([path, name]) => ({ name, path })),
+  ]
+  const databases = saved.map(({ name }) => name)
+  const origins = [
+    ...movable.flatMap((name) => folders.map((folder) => [join(folder, name), name] as const)),
+    ...[...namesByPath].filter(([, name]) => movable.includes(name)),
+    ...outside,
+  ]
   const manifest: Manifest = {
     format: databases.length > 0 ? BACKUP_FORMAT : FORMAT_WITHOUT_DATABASES,
     version,
@@ -120,22 +129,30 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
       ...options.databasePaths.filter(
         (path) =>
           !namesByPath.has(path) &&
+          !outside.has(path) &&
           folders.some((folder) => path.startsWith(folder + sep)) &&
           !own.includes(nameIn(dataDir, path)),
       ),
       ...[...new Set(own)]
         .filter((name) => databaseOf(name) === name && !databases.includes(name))
+        .filter((name) => name !== OUTSIDE_FOLDER || databases.length === 0)
         .filter((name) => !/^copies\/[^/]+\/unmerged\//.test(name))
         .map((name) => join(dataDir, name)),
     ],
     databases,
     origins: Object.fromEntries(origins),
     configFile: origins.find(([path]) => path === options.configPath)?.[1] ?? null,
-    gaps: await findGaps({ dataDir, known, files: databases, namesByPath: knownNames }),
+    outsideDatabases: Object.fromEntries(outside),
+    gaps: await findGaps({
+      dataDir,
+      known,
+      files: databases,
+      namesByPath: new Map([...knownNames, ...outside]),
+    }),
   }
   async function* allFiles(draft: string): AsyncGenerator<ArchivedFile, void, void> {
     yield* state
-    for (const database of databases)
+    for (const database of saved)
       for await (const read of filesOfDatabase(database, draft, options)) {
         files.push(read.name)
         yield read

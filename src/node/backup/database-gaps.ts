@@ -12,6 +12,8 @@ export interface KnownDatabase {
   readonly name: string
   /** Absolute path of the node's own files of it; null if it has none. */
   readonly path: string | null
+  /** Whether the node takes the writes of that path, as far as its options or the node say. */
+  readonly isPrimary?: boolean
   /** Whether the mesh uses this copy as the source. Absent unless the running node has said so. */
   readonly isInUse?: boolean
 }

@@ -14,6 +14,8 @@ export type FileClass = 'state' | 'history' | 'recreated' | 'database'
 
 export const UNFINISHED_RESTORE_FILE = 'restore.unfinished'
 export const DATABASES_FOLDER = 'databases'
+/** The folder of a backup for the primaries whose files lie outside the data folder. */
+export const OUTSIDE_FOLDER = `${DATABASES_FOLDER}/restored`
 export const ACCESS_FILES = ['users.json', 'http-tokens.json', 'peers.json'] as const
 
 /** `*` stands for any part of a name, and a final `/` for a folder with all that is in it. */
@@ -60,6 +62,7 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   '.gitignore': 'recreated',
   'coordination/log.damaged': 'recreated',
   'node.json': 'recreated',
+  'owner-secret': 'recreated',
   'node.json.spare': 'recreated',
   'restarting.json': 'recreated',
   'node.log': 'recreated',

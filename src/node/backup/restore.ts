@@ -126,7 +126,10 @@ async function unpack(
   { file, withDatabases, signal }: RestoreOptions,
 ): Promise<{ readonly manifest: Manifest; readonly files: readonly string[] }> {
   const files: string[] = []
-  const skipped = withDatabases ? [] : ((await readManifest(file)).databases ?? [])
+  const { databases = [], outsideDatabases = {} } = await readManifest(file)
+  // A primary that is still at its place outside the data folder has later writes than the backup.
+  const intact = Object.entries(outsideDatabases).filter(([path]) => existsSync(path))
+  const skipped = withDatabases ? intact.map(([, name]) => name) : databases
   const manifest = await readArchive(file, async ({ name, content, modifiedWallMs }) => {
     signal.throwIfAborted()
     const chunks = Readable.from(content.chunks, { signal, highWaterMark: 1 })

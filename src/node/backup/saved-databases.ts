@@ -1,8 +1,9 @@
-/** The DuckDB databases of a data folder, as files of a backup. */
+/** The DuckDB databases of a node, as files of a backup. */
 import { randomBytes } from 'node:crypto'
 import { open, rm, stat } from 'node:fs/promises'
-import { join, posix, sep } from 'node:path'
+import { basename, join, posix, sep } from 'node:path'
 import { addAbortSignal } from 'node:stream'
+import { errorMessage, MeshError } from '../../base/errors.ts'
 import { globSync } from '../../base/files/glob.ts'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
 import { UNFINISHED_ENDING } from '../../base/files/draft-folder.ts'
@@ -11,6 +12,8 @@ import { copyDatabase } from '../../engines/duckdb/file/copy-database.ts'
 import { statOf } from '../../engines/duckdb/file/file-watch.ts'
 import { LOG_ENDINGS } from '../../engines/duckdb/file/log-file.ts'
 import { type ArchivedFile, isArchivable } from './archive.ts'
+import type { KnownDatabase } from './database-gaps.ts'
+import { OUTSIDE_FOLDER } from './folder-contents.ts'
 
 export interface SavingOptions {
   readonly dataDir: string
@@ -39,10 +42,46 @@ export function namedLikeDatabases(dataDir: string, entries: readonly string[]):
 export async function findDatabases(dataDir: string, names: readonly string[]): Promise<string[]> {
   const found: string[] = []
   for (const name of new Set(names)) {
-    const fits = ['', ...LOG_ENDINGS].every((ending) => isArchivable(name + ending))
-    if (fits && (await isDuckDbFile(join(dataDir, name)))) found.push(name)
+    if (fitsArchive(name) && (await isDuckDbFile(join(dataDir, name)))) found.push(name)
   }
   return found
+}
+
+function fitsArchive(name: string): boolean {
+  return ['', ...LOG_ENDINGS].every((ending) => isArchivable(name + ending))
+}
+
+/**
+ * Names the files of the DuckDB primaries that have no place in the backup yet, by their paths.
+ * @param isSaved whether the backup holds the file at a path already
+ * @param present the files of the data folder
+ * @throws MeshError ERR_BACKUP_FILE if the file of a primary cannot be saved
+ */
+export async function nameOtherPrimaries(
+  known: readonly KnownDatabase[],
+  isSaved: (path: string) => boolean,
+  present: readonly string[],
+): Promise<ReadonlyMap<string, string>> {
+  const names = new Map<string, string>()
+  for (const { name: database, path, isPrimary } of known) {
+    if (path === null || isPrimary !== true || isSaved(path)) continue
+    try {
+      if ((await stat(path)).isDirectory()) continue
+      if (!(await isDuckDbFile(path))) throw new Error('it is no DuckDB file')
+    } catch (error) {
+      throw new MeshError(
+        'ERR_BACKUP_FILE',
+        `the primary of ${database} cannot be saved from ${path}: ${errorMessage(error)}`,
+        { nextStep: 'Check its drive and permissions, or pass --no-databases.', cause: error },
+      )
+    }
+    const folder = `${OUTSIDE_FOLDER}/${database}`
+    const isFree = (name: string): boolean => fitsArchive(name) && !present.includes(name)
+    let name = `${folder}/${basename(path)}`
+    for (let count = 1; !isFree(name); count++) name = `${folder}/${count}.duckdb`
+    names.set(path, name)
+  }
+  return names
 }
 
 /**
@@ -50,11 +89,10 @@ export async function findDatabases(dataDir: string, names: readonly string[]): 
  * an attempt may have to be repeated. Only the node can copy a file that it writes all the time.
  */
 export async function* filesOfDatabase(
-  name: string,
+  { name, path }: { readonly name: string; readonly path: string },
   draft: string,
   { dataDir, exportServed, signal }: SavingOptions,
 ): AsyncGenerator<ArchivedFile, void, void> {
-  const path = join(dataDir, name)
   const copied = join(draft, `database${UNFINISHED_ENDING}`)
   // The node may be unable to write beside the backup.
   const exported = join(dataDir, `backup.${randomBytes(6).toString('hex')}.tmp`)

@@ -10,8 +10,10 @@ import type { Document, YAMLMap } from 'yaml'
 import { toError, MeshError } from '../../base/errors.ts'
 import { ignoreMissing, isMissing, writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { yaml } from '../../base/files/yaml.ts'
-import { decodeSettings } from '../../base/files/text-encoding.ts'
+import { decodeSettings } from '../../base/files/settings-text.ts'
 import { parseConfig } from './config-syntax.ts'
+import { removeFromDocument } from './retired/in-file.ts'
+import type { RetiredOption } from './retired/options.ts'
 
 export type ConfigValue = string | number | boolean
 
@@ -57,6 +59,10 @@ export class ConfigTree {
       if (yaml().isScalar(before) && typeof value !== 'object') before.value = value
       else mapping.set(this.#keyOf(mapping, key), this.#document.createNode(value))
     }
+  }
+
+  removeRetired(retired: readonly RetiredOption[]): void {
+    removeFromDocument(this.#document, retired)
   }
 
   #keyOf(mapping: YAMLMap, key: string): unknown {
@@ -171,14 +177,14 @@ export class ConfigFile {
       const isOthers = uid !== process.getuid?.()
       return {
         path,
-        text: decodeSettings(await readFile(path)),
+        text: decodeSettings(await readFile(path), this.path, 'ERR_CONFIG_FILE'),
         permissions: mode & 0o777,
         owner: isOthers ? { uid, gid } : null,
       }
     } catch (error) {
       if (isMissing(error))
         return { path: this.path, text: null, permissions: newPermissions, owner: null }
-      throw this.#unusable('read', error)
+      throw error instanceof MeshError ? error : this.#unusable('read', error)
     }
   }
 

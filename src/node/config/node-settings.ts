@@ -54,8 +54,8 @@ export interface DatabaseSettings {
   readonly memory?: string
   readonly strategy?: StrategyChoice
   /**
-   * The writes that reads through this node must see, unless they ask for something else. Default
-   * `node`.
+   * The writes that reads through this node must see, unless they ask for something else. Default:
+   * all commits, and while the primary is down all that a failover would keep.
    */
   readonly consistency?: 'strong' | 'node' | 'eventual'
   /**

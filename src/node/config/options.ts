@@ -21,8 +21,8 @@ import { memberOptionsOf } from '../../mesh/membership/options.ts'
 import { TRANSPORT_OPTION_SPECS } from '../../mesh/transport/options.ts'
 import { monitoringOptionsOf } from '../../monitoring/options.ts'
 import {
-  type FlagValues,
   fromConfigFile,
+  type OptionSources,
   fromEnvironment,
   fromFlags,
   fromTree,
@@ -30,6 +30,8 @@ import {
   type SourcedValue,
 } from './sources.ts'
 import { hiddenDatabases, readRegistered, withRegistered } from './registered-file.ts'
+import { withoutRetiredFlags } from './retired/in-start.ts'
+import type { RetiredOption } from './retired/options.ts'
 import { CONFIG_ENV, DATA_DIR_CONFIG, OPTION_TABLE } from './table.ts'
 import { DATA_DIR_OPTION_SPECS, PROCESS_OPTION_SPECS } from '../options.ts'
 import { queriesOptionsOf } from '../../queries/options.ts'
@@ -40,15 +42,6 @@ import { checkMayFollow } from '../../mesh/membership/options.ts'
 
 /** A node's options, checked and frozen. Paths are absolute. */
 export type NodeOptions = Readonly<ReturnType<typeof nodeOptionsOf>>
-
-export interface OptionSources {
-  /** Values by option key; `config` names the configuration file. */
-  readonly flags: FlagValues
-  readonly env: Readonly<Record<string, string | undefined>>
-  readonly cwd: string
-  /** The name of the node where no source gives one. Default: the host's. */
-  readonly defaultName?: string
-}
 
 /** The node's own options, without the settings of the whole mesh. */
 export interface OwnOptions {
@@ -66,6 +59,10 @@ export interface OwnOptions {
 export interface NodeConfiguration extends OwnOptions {
   /** The absolute path of the configuration file, which need not exist. */
   readonly file: string
+  /** The flags and variables in force. */
+  readonly sources: OptionSources
+  /** The retired options that were given, and are left out. */
+  readonly retired: Readonly<Record<'inStart' | 'inFile', readonly RetiredOption[]>>
   /** The flag or variable that wins over the file, by option key. */
   readonly overriddenBy: ReadonlyMap<string, string>
   /** Lists the file's values that lose to a flag or variable, such as `rack (by --rack)`. */
@@ -82,7 +79,8 @@ export interface NodeConfiguration extends OwnOptions {
 }
 
 /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID, ERR_CONFIG_FILE */
-export function loadNodeConfiguration(sources: OptionSources): NodeConfiguration {
+export function loadNodeConfiguration(given: OptionSources): NodeConfiguration {
+  const { kept: sources, removed: inStart } = withoutRetiredFlags(given)
   const { flags, env, cwd, defaultName } = sources
   const named = flags['config'] ?? env[CONFIG_ENV]
   if (named !== undefined && (typeof named !== 'string' || named === ''))
@@ -105,19 +103,23 @@ export function loadNodeConfiguration(sources: OptionSources): NodeConfiguration
     }
     return built
   }
-  const inFile = named !== undefined || existsSync(file) ? [fromConfigFile(file, cwd)] : []
+  const isStored = named === undefined
+  const read = !isStored || existsSync(file) ? fromConfigFile(file, cwd, { isStored }) : null
+  const inFile = read === null ? [] : [read.kept]
   const own = load(inFile)
   return {
     ...own,
     file,
+    sources,
+    retired: { inStart, inFile: read?.removed ?? [] },
     overridden: () => overriddenValues(higher, inFile, own.given),
     overriddenBy: new Map(
       higher
         .toReversed()
         .flatMap((source) => [...source].map(([key, { source: by }]) => [key, by] as const)),
     ),
-    withText: (text) => load([fromConfigFile(file, cwd, text)]).options,
-    ownWithText: (text) => load([fromConfigFile(file, cwd, text)]),
+    withText: (text) => load([fromConfigFile(file, cwd, { text }).kept]).options,
+    ownWithText: (text) => load([fromConfigFile(file, cwd, { text }).kept]),
     reread: () => loadNodeConfiguration(sources),
   }
 }

@@ -12,8 +12,11 @@ import { didYouMean } from '../../base/options/suggestion.ts'
 import { isServiceVariable } from './service-variables.ts'
 import { COMMAND_ENV, CONFIG_ENV, DEBUG_ENV, OPTION_TABLE, type Option } from './table.ts'
 import { isMapping } from '../../base/json-fields.ts'
-import { decodeSettings } from '../../base/files/text-encoding.ts'
+import { decodeSettings } from '../../base/files/settings-text.ts'
 import { parseConfig } from './config-syntax.ts'
+import { removeFromDocument } from './retired/in-file.ts'
+import type { Cleaned } from './retired/options.ts'
+import { inUtf8 } from './retired/wide-text.ts'
 
 export interface SourcedValue {
   readonly value: unknown
@@ -27,6 +30,15 @@ export type SourcedOptions = ReadonlyMap<string, SourcedValue>
 
 /** Values by option key, as the command line gives them: texts, lists of texts, or true. */
 export type FlagValues = Readonly<Record<string, unknown>>
+
+export interface OptionSources {
+  /** Values by option key; `config` names the configuration file. */
+  readonly flags: FlagValues
+  readonly env: Readonly<Record<string, string | undefined>>
+  readonly cwd: string
+  /** The name of the node where no source gives one. Default: the host's. */
+  readonly defaultName?: string
+}
 
 type Locate = (keyPath: readonly string[]) => string
 
@@ -84,19 +96,25 @@ function valueOfTexts({ listMax, fromText }: Option, value: unknown): unknown {
 }
 
 /**
- * @param text read in place of the file's content
+ * @param from.text read in place of the file's content
+ * @param from.isStored whether this is the data folder's own file
  * @throws MeshError ERR_CONFIG_FILE, ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID
  */
-export function fromConfigFile(path: string, cwd: string, text?: string): SourcedOptions {
+export function fromConfigFile(
+  path: string,
+  cwd: string,
+  { text, isStored = false }: { readonly text?: string; readonly isStored?: boolean } = {},
+): Cleaned<SourcedOptions> {
   const absolutePath = resolve(cwd, path)
   const inCwd = relative(cwd, absolutePath)
   const shown = inCwd.startsWith('..') ? absolutePath : inCwd
   const { document, lines } = parseConfig(
-    text ?? readConfig(absolutePath, shown),
+    text ?? readConfig(absolutePath, shown, isStored),
     absolutePath,
     shown,
   )
-  if (document.contents === null) return new Map()
+  const removed = removeFromDocument(document)
+  if (document.contents === null) return { kept: new Map(), removed }
   if (!yaml().isMap(document.contents))
     throw new MeshError(
       'ERR_CONFIG_FILE',
@@ -108,10 +126,8 @@ export function fromConfigFile(path: string, cwd: string, text?: string): Source
     text === undefined
       ? `${shown}:${lineOf(document, keyPath, lines)} ${keyPath.join('.')}`
       : `the new ${keyPath.join('.')} in ${shown}`
-  return fromTree(document.toJS({ maxAliasCount: 16 }) as object, {
-    at,
-    folder: dirname(absolutePath),
-  })
+  const tree = document.toJS({ maxAliasCount: 16 }) as object
+  return { kept: fromTree(tree, { at, folder: dirname(absolutePath) }), removed }
 }
 
 /**
@@ -167,7 +183,7 @@ function* leaves(
   }
 }
 
-function readConfig(absolutePath: string, shown: string): string {
+function readConfig(absolutePath: string, shown: string, isStored: boolean): string {
   const refuse = (why: string, cause?: unknown): MeshError =>
     new MeshError('ERR_CONFIG_FILE', `the configuration file ${shown} ${why}`, {
       details: { path: absolutePath },
@@ -175,8 +191,10 @@ function readConfig(absolutePath: string, shown: string): string {
     })
   let text: string
   try {
-    text = decodeSettings(readFileSync(absolutePath))
+    const bytes = readFileSync(absolutePath)
+    text = decodeSettings(isStored ? inUtf8(bytes) : bytes, absolutePath, 'ERR_CONFIG_FILE')
   } catch (error) {
+    if (error instanceof MeshError) throw error
     const { code = String(error) } = error as NodeJS.ErrnoException
     const reasons: Readonly<Record<string, string>> = {
       ENOENT: 'does not exist',

@@ -3,8 +3,7 @@ import { resolve } from 'node:path'
 import { MeshError } from '../../base/errors.ts'
 import { path } from '../../base/options/forms.ts'
 import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
-import type { OptionSources } from './options.ts'
-import type { FlagValues } from './sources.ts'
+import type { FlagValues, OptionSources } from './sources.ts'
 import { CONFIG_ENV, OPTION_TABLE } from './table.ts'
 
 /** The variables of the options that list databases. */
@@ -85,6 +84,15 @@ function editDatabase(
   const texts = (databaseTexts(sources, key) ?? []).flatMap((text) =>
     nameOf(text) === name ? edit(text) : [text],
   )
+  return withDatabaseTexts(sources, key, texts)
+}
+
+/** Replaces the items of `--db` or `--follow`, or those of its variable. */
+export function withDatabaseTexts(
+  sources: OptionSources,
+  key: ListKey,
+  texts: readonly string[],
+): OptionSources {
   if (sources.flags[key] !== undefined && texts.length > 0)
     return { ...sources, flags: { ...sources.flags, [key]: texts } }
   // Only the variable can give an empty list, which keeps the other databases of the file hidden.

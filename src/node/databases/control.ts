@@ -193,7 +193,7 @@ function intervalOf(value: unknown): number {
   throw invalid('the ping interval must be from 100ms to 1h')
 }
 
-/** Registers nothing if the entry's bucket refuses. @throws MeshError ERR_ARCHIVE */
+/** Registers nothing if the entry's archive is refused. @throws MeshError ERR_ARCHIVE */
 async function withArchiveCheck(
   entry: DatabaseEntry | null,
   register: () => Promise<RegistryView>,

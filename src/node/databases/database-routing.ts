@@ -23,7 +23,6 @@ import type { NodeOptions } from '../config/options.ts'
 import { thresholdsOf } from '../../mesh/load/options.ts'
 import { writeSize } from '../../base/options/values.ts'
 import { writeDuration } from '../../base/options/core/quantity.ts'
-import { listText } from '../../base/list-text.ts'
 import type { LatencyDriver } from '../../mesh/latency/latency-driver.ts'
 import type { LoadDriver } from '../../mesh/load/load-driver.ts'
 import type { DatabaseStrategies } from '../../queries/routing/database-strategies.ts'
@@ -262,7 +261,7 @@ export class DatabaseRouting {
       'ERR_NOT_SERVING',
       `this node does not serve ${database}, so it cannot change its thresholds or strategy`,
       {
-        nextStep: `Run the command on ${servers.length === 1 ? '' : 'one of '}${listText(servers)}. Only --interval can be changed here.`,
+        nextStep: `Run the command on ${servers.length === 1 ? '' : 'one of '}${new Intl.ListFormat('en-GB').format(servers)}. Only --interval can be changed here.`,
       },
     )
   }

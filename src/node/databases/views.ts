@@ -30,8 +30,8 @@ export interface RoutingConfigView {
   readonly own: ReadonlyArray<
     'cpuThreshold' | 'memoryThreshold' | 'overloadLeaveMargin' | 'overloadDwell' | 'strategy'
   >
-  /** Settings that come from the whole mesh's `databases.NAME`. Older nodes omit it. */
-  readonly shared?: RoutingConfigView['own']
+  /** Settings that come from the whole mesh's `databases.NAME`. */
+  readonly shared: RoutingConfigView['own']
   /** The configuration file; null when a program gave the options. */
   readonly file: string | null
   /** Whether this call changed the file; null when it changed nothing. */
@@ -117,8 +117,6 @@ export interface ExportView {
   readonly isCurrent: boolean
   /** Files that the source could not read or send. Their tables fail in the export, too. */
   readonly standIns?: readonly string[]
-  /** Why the export, which is complete, still has the space of dropped data. */
-  readonly compactionProblem?: string
 }
 
 export type KeptStateView = KeptState

@@ -18,6 +18,7 @@ import { shownSetting } from './apply-settings.ts'
 import { type Clock, type Timer, waitAtMost } from '../../base/time/clock.ts'
 import type { Coordination } from '../../coordination/coordination.ts'
 import type { Log } from '../../base/log.ts'
+import { withoutRetiredSettings } from './retired-settings.ts'
 import { decodeSetting, SETTING_PREFIX } from './wire/mesh-settings.ts'
 
 /** Interval of the periodic read, which covers missed notifications and retries failed settings. */
@@ -184,7 +185,7 @@ export class SettingsFollower {
     const source = currentSource()
     // The values may be those of the former group. Joining another one triggers a read.
     if (source === null || (asked !== null && asked.id !== source.id)) return
-    this.#agreed = new Map(values.map(decodeSetting).map((record) => [record.key, record]))
+    this.#agreed = withoutRetiredSettings(values.map(decodeSetting)).kept
     if (this.#acceptedFrom === null || source.continues(this.#acceptedFrom))
       return await this.#accept(this.#accepted, source)
     this.#deps.log.info(

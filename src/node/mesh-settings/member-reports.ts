@@ -2,7 +2,6 @@
 import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
 import type { SettingState } from './core/settings.ts'
 import { errorMessage, MeshError } from '../../base/errors.ts'
-import { isUnknownProtocol } from '../../base/streams/streams.ts'
 import { SETTINGS_REQUESTS, type SettingsAnswer } from './wire/mesh-settings.ts'
 import { collectAnswers } from '../../mesh/membership/ask-members.ts'
 import { PeerRequests } from '../../mesh/membership/peer-requests.ts'
@@ -45,10 +44,7 @@ export class MemberReports {
     const answers = await collectAnswers(
       this.#deps.members(),
       (peerId, signal) => this.#requests.ask(peerId, version, signal),
-      (error) =>
-        isUnknownProtocol(error)
-          ? 'runs an older version, which has no settings of the mesh'
-          : errorMessage(error),
+      errorMessage,
     )
     return answers.map(({ member, answer, problem }) => ({
       ...member,

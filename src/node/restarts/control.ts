@@ -35,7 +35,7 @@ export const restartMethods = {
   }),
   /** Restarts the local node. */
   restart: method({ upgrade: flag }, (deps: Deps, { upgrade }) => restarting(deps, upgrade)),
-  /** Restarts the local node with changed flags. Older nodes refuse this method. */
+  /** Restarts the local node with changed flags. */
   'restart-changed': method({ upgrade: flag, change: flagChange }, (deps: Deps, request) =>
     restarting(deps, request.upgrade, request.change),
   ),

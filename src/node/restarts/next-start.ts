@@ -3,7 +3,7 @@
  * flags and variables win over that file. A restart leaves out the flags that a command has
  * replaced. A new `rdb start` obeys its flags, and adds the saved changes that they do not name.
  */
-import type { OptionSources } from '../config/options.ts'
+import type { OptionSources } from '../config/sources.ts'
 import { addRegistered, removeRegistered } from '../config/registered-file.ts'
 import {
   databaseTexts,

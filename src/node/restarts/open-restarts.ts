@@ -169,7 +169,7 @@ async function announce(
     .members()
     .filter(({ state, signed }) => state === 'alive' && signed.record.peerId !== self.peerId)
   const notified = askMembers(others, async ({ signed: { record } }) => {
-    // Ignore errors: older members do not know the question.
+    // A member that misses this treats the restart as an ordinary leave.
     await peers.ask(record.peerId, { ask: 'away', forMs }).catch(() => null)
   })
   await waitAtMost(clock, announceMsMax, notified)

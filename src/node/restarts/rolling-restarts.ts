@@ -139,7 +139,7 @@ export class RollingRestarts {
         return { name, problem: 'it agrees through another coordination group, or through etcd' }
       return await ask(peerId, question).then(
         ({ problem }) => ({ name, problem }),
-        () => ({ name, problem: 'it does not answer, or runs an older version' }),
+        () => ({ name, problem: 'it does not answer' }),
       )
     })
     const unable = findings.filter(({ problem }) => problem !== null)

@@ -42,7 +42,7 @@ export async function readStartFile(folderPath: string): Promise<StartFile | nul
   return await readJsonFile(join(folderPath, fileName), {
     bytesMax,
     read: asStartFile,
-    nextStep: 'Remove it, and start the node with rdb start or rdb db:measure:start.',
+    nextStep: 'Remove it, and start the node with rdb start.',
   })
 }
 

@@ -6,7 +6,7 @@ import { background } from '../../base/background.ts'
 import { openPlane, type Stoppable } from '../../base/closers.ts'
 import { notStarted } from '../../base/errors.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
-import { isUnknownProtocol, type StreamRemote } from '../../base/streams/streams.ts'
+import type { StreamRemote } from '../../base/streams/streams.ts'
 import type { Databases } from '../../databases/databases.ts'
 import { replicaOf } from '../../databases/replication/open-replication.ts'
 import { isActive } from '../../mesh/membership/core/members/member-table.ts'
@@ -150,10 +150,7 @@ export async function openAdvisoryLocks(deps: AdvisoryLocksDeps): Promise<Adviso
           return await link
         } catch (error) {
           if (opening.get(peerId) === link) opening.delete(peerId)
-          if (!isUnknownProtocol(error)) throw error
-          throw new SessionError('0A000', `${nameOf(peerId)} keeps no advisory locks`, {
-            hint: `Upgrade ${nameOf(peerId)}, which has the primary of ${database}.`,
-          })
+          throw error
         }
       },
     }

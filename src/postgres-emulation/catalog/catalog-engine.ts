@@ -1,6 +1,6 @@
 /** Answers queries on the catalogue of one database, and keeps its tables up to date. */
 import { TEMPORARY_PATTERN } from '../../sql/hidden-schemas.ts'
-import { LruMap } from '../../base/core/lru-map.ts'
+import { createCache } from '../../base/core/cache.ts'
 import { SCHEMA_VERSION_QUERY } from '../../sql/column-marks.ts'
 import { toRequest } from '../../client/request.ts'
 import type { QueryValue } from '../../query-protocol/core/query-value.ts'
@@ -9,13 +9,12 @@ import { RemoteEngine } from '../../engines/processes/remote-engine.ts'
 import type { EmulationInspection } from '../inspection.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
-import { encodeArrowSchema } from '../../query-protocol/results/arrow-schema.ts'
+import { encodeArrowSchema } from '../../query-protocol/results/arrow-writer.ts'
 import type { ColumnField } from '../../query-protocol/results/column-field.ts'
 import { encodeColumnsHeader } from '../../query-protocol/results/columns-format.ts'
 import { decodeFields } from '../../query-protocol/results/decoder.ts'
 import {
   hasPublicSchema,
-  KEYS_SCHEMA,
   type ListedObjects,
   objectsQuery,
   readObjects,
@@ -34,10 +33,9 @@ import { userRows } from './user-rows.ts'
 import type { MemoryContent, OwnStatement } from '../../engines/duckdb/memory-content.ts'
 import { functionStatements, namesStatement } from './functions.ts'
 
-/** The age limit for what no version covers: sizes, names of schemas, and older engines' lists. */
+/** The age limit for what no version covers: sizes, and names of schemas. */
 const CACHED_MS = 1_000
 const LISTINGS_MAX = 128
-const DEFERRED_QUERY = `SELECT 1 FROM duckdb_tables() WHERE schema_name = '${KEYS_SCHEMA}' AND table_name = 'deferred'`
 const IN_TEMPORARY_SCHEMA = new RegExp(`"schema_name":"(${TEMPORARY_PATTERN})"`)
 const MEMORY_BYTES_MAX = 128 * 2 ** 20
 const CONCURRENT_QUERIES_MAX = 4
@@ -61,13 +59,14 @@ export class CatalogEngine {
   #listed = ''
   #rows: CatalogRows = new Map()
   /** Answers that hold as long as their version, by their query. */
-  readonly #listings = new LruMap<Listing>(LISTINGS_MAX)
+  readonly #listings = createCache<Listing>(LISTINGS_MAX)
   /** Answers that hold for `CACHED_MS`, by their query, of which there are two. */
   readonly #recent = new Map<string, { readonly atMs: number; readonly rows: ListedObjects }>()
   /** Ends when the last query has started. Queries take turns, as each may need other rows. */
   #turn: Promise<unknown> = Promise.resolve()
   #changes = 0
-  #mayDefer = false
+  /** A guess whether the database has deferrable foreign keys. The engine checks it. */
+  mayDefer = false
   #shown: ListedObjects | null = null
   #schemas: ReadonlySet<unknown> = new Set()
   /** The search path by which the catalogue's functions find names. */
@@ -142,15 +141,6 @@ export class CatalogEngine {
     return await this.#cached(objectsQuery(['schemas']))
   }
 
-  async mayDefer(read: (sql: string) => Promise<ListedObjects>): Promise<boolean> {
-    const { hasOlderCopies } = this.#inspection.postgresServers.ownerOf(this.#database)
-    return hasOlderCopies ? (await this.#cached(DEFERRED_QUERY, read)).length > 0 : this.#mayDefer
-  }
-
-  noteDeferring(mayDefer: boolean): void {
-    this.#mayDefer = mayDefer
-  }
-
   /** Lists objects as they are defined now. Sizes and the values of sequences may be old. */
   async definitions(query: string, reader: Reader | null = null): Promise<ListedObjects> {
     return await this.#current(query, false, reader)
@@ -189,15 +179,12 @@ export class CatalogEngine {
     return rows
   }
 
-  async #cached(
-    query: string,
-    read = (sql: string): Promise<ListedObjects> => this.#list(sql),
-  ): Promise<ListedObjects> {
+  async #cached(query: string): Promise<ListedObjects> {
     const atMs = this.#inspection.clock.nowMs()
     const known = this.#recent.get(query)
     if (known !== undefined && atMs - known.atMs <= CACHED_MS) return known.rows
     const changes = this.#changes
-    const rows = await read(query)
+    const rows = await this.#list(query)
     if (changes === this.#changes) this.#recent.set(query, { atMs, rows })
     return rows
   }

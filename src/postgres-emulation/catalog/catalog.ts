@@ -11,13 +11,7 @@ import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { RowColumn } from '../../postgres-protocol/wire/server-messages.ts'
 import { CatalogEngine, type Reader } from './catalog-engine.ts'
 import { declaredType } from './declared-objects.ts'
-import {
-  type EngineObjects,
-  type ListedObjects,
-  objectsQuery,
-  readObjects,
-  TABLE_LISTS,
-} from './engine-objects.ts'
+import { type EngineObjects, objectsQuery, readObjects, TABLE_LISTS } from './engine-objects.ts'
 import { searchPathOf } from '../dialect/names/search-path.ts'
 import { ownSchemaOf } from '../dialect/own-schema.ts'
 import { Draft } from '../dialect/schema/draft.ts'
@@ -69,11 +63,12 @@ class SessionCatalog implements Catalog {
   }
 
   noteDeferring(mayDefer: boolean): void {
-    this.#deps.engines.get(this.#deps.database)?.noteDeferring(mayDefer)
+    const engine = this.#deps.engines.get(this.#deps.database)
+    if (engine !== undefined) engine.mayDefer = mayDefer
   }
 
-  async mayDefer(read: (sql: string) => Promise<ListedObjects>): Promise<boolean> {
-    return await this.#ask((engine) => engine.mayDefer(read))
+  mayDefer(): Promise<boolean> {
+    return this.#ask((engine) => Promise.resolve(engine.mayDefer))
   }
 
   async withDeclaredTypes(

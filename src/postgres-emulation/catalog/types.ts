@@ -75,8 +75,8 @@ export interface Catalog {
   handleChange(): void
   /** Records what the engine has said about `mayDefer`. */
   noteDeferring(mayDefer: boolean): void
-  /** Guesses whether the database has deferrable foreign keys. `read` asks an older engine. */
-  mayDefer(read: (sql: string) => Promise<ListedObjects>): Promise<boolean>
+  /** Guesses whether the database has deferrable foreign keys. */
+  mayDefer(): Promise<boolean>
   /**
    * Gives the columns of `SELECT * FROM t LIMIT 1` their declared types of text. Other queries
    * report `text`, which saves them a look at the table.

@@ -5,7 +5,7 @@
  * The sessions of a node share the answers. A statement carries marks by which the engine refuses
  * it if an answer was stale. Only a transaction that has changed tables keeps answers of its own.
  */
-import type { LruMap } from '../../base/core/lru-map.ts'
+import type { Cache } from '../../base/core/cache.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { QueryValue } from '../../query-protocol/core/query-value.ts'
 import {
@@ -24,7 +24,6 @@ import {
   parseTableRecord,
   recordParameters,
   TABLE_DEFINITION_QUERY,
-  TABLE_RECORD_QUERY,
   VIEW_DEFINITION_QUERY,
 } from '../../sql/table-record.ts'
 import { quotientsOfView, viewDigest } from '../../sql/view-quotients.ts'
@@ -36,19 +35,18 @@ import type { Relation } from './typed/context.ts'
 import { asQuotient } from './typed/stored-quotients.ts'
 import { typeOfColumn } from './typed/types.ts'
 
-/** Engines before 0.5 check only some marks, and none in a transaction. */
-const OLDER_COPIES_CACHED_MS = 10_000
+/** A node without a copy asks again after this time whether the engine has become DuckDB. */
+const OTHER_ENGINE_CACHED_MS = 10_000
 
 export interface KnownRelation extends Relation {
   /** The comment by which the engine checks that all this still holds. */
   readonly mark: string
-  /** Null unless the database had copies of older versions. */
-  readonly expiresAtMs: number | null
 }
 
-export interface KnownNames extends Pick<KnownRelation, 'expiresAtMs'> {
+export interface KnownNames {
   /** Null for an engine that is not DuckDB. */
   readonly names: StoredNames | null
+  readonly expiresAtMs: number
 }
 
 /** Runs one of the session's own queries where its statement would run. */
@@ -61,14 +59,13 @@ export interface Subject {
 }
 
 export interface ColumnTypesDeps {
-  readonly shared: LruMap<KnownRelation>
+  readonly shared: Cache<KnownRelation>
   /** The key is the database. */
-  readonly sharedNames: LruMap<KnownNames>
+  readonly sharedNames: Cache<KnownNames>
   /** Counts the changes of both. */
   readonly changes: { count: number }
   readonly database: string
   readonly clock: Clock
-  readonly hasOlderCopies: () => boolean
 }
 
 export class ColumnTypes {
@@ -88,9 +85,9 @@ export class ColumnTypes {
     return this.#own === null
   }
 
-  /** Stays the same while the answers do. Null if they are the session's own, or may expire. */
+  /** Stays the same while the answers do. Null if they are the session's own. */
   get version(): number | null {
-    return this.#own === null && !this.#deps.hasOlderCopies() ? this.#deps.changes.count : null
+    return this.#own === null ? this.#deps.changes.count : null
   }
 
   get isInTransaction(): boolean {
@@ -101,7 +98,7 @@ export class ColumnTypes {
     if (this.#hasChangedTables) this.handleStale()
     this.#isInTransaction = isOpen
     this.#ownNames = undefined
-    this.#own = isOpen && this.#deps.hasOlderCopies() ? new Map() : null
+    this.#own = null
     this.#hasChangedTables = false
   }
 
@@ -122,14 +119,15 @@ export class ColumnTypes {
 
   /** Returns the cached columns, or undefined if this caller must fetch them with `learn`. */
   known(subject: Subject): KnownRelation | undefined {
-    if (this.#own !== null) return this.#own.get(this.#keyOf(subject))
-    return this.#usable(this.#deps.shared.get(this.#keyOf(subject)))
+    return (this.#own ?? this.#deps.shared).get(this.#keyOf(subject))
   }
 
   /** Returns the cached names, or undefined if this caller must fetch them with `learnNames`. */
   knownNames(): KnownNames | undefined {
-    const { sharedNames, database } = this.#deps
-    return this.areShared ? this.#usable(sharedNames.get(database)) : this.#ownNames
+    if (!this.areShared) return this.#ownNames
+    const { sharedNames, database, clock } = this.#deps
+    const known = sharedNames.get(database)
+    return known !== undefined && clock.nowMs() <= known.expiresAtMs ? known : undefined
   }
 
   /**
@@ -137,7 +135,7 @@ export class ColumnTypes {
    * @throws MeshError
    */
   async learnNames(ask: Ask, isRemote: boolean): Promise<KnownNames> {
-    const { sharedNames, database, clock, hasOlderCopies } = this.#deps
+    const { sharedNames, database, clock } = this.#deps
     let names: StoredNames | null = null
     try {
       if (isRemote) await readToEnd((await ask(toDescription('SELECT 1'), [])).batches)
@@ -145,20 +143,12 @@ export class ColumnTypes {
     } catch (error) {
       if (!isRemote || !cannotDescribe(error)) throw error
     }
-    const expires = hasOlderCopies() || names === null
-    const known = { names, expiresAtMs: expires ? clock.nowMs() + OLDER_COPIES_CACHED_MS : null }
+    const expiresAtMs = names === null ? clock.nowMs() + OTHER_ENGINE_CACHED_MS : Infinity
+    const known = { names, expiresAtMs }
     this.#deps.changes.count++
     if (this.areShared) sharedNames.set(database, known)
     else this.#ownNames = known
     return known
-  }
-
-  #usable<Known extends KnownNames | KnownRelation>(found: Known | undefined): Known | undefined {
-    const { clock, hasOlderCopies } = this.#deps
-    if (found === undefined) return undefined
-    const { expiresAtMs } = found
-    const isUsable = expiresAtMs === null ? !hasOlderCopies() : clock.nowMs() <= expiresAtMs
-    return isUsable ? found : undefined
   }
 
   /**
@@ -167,13 +157,13 @@ export class ColumnTypes {
    * @throws MeshError
    */
   async learn(subject: Subject, ask: Ask, name = subject.name, marks = ''): Promise<KnownRelation> {
-    const { shared, clock, hasOlderCopies } = this.#deps
-    const [isType, isOlder] = [subject.kind === 'type', hasOlderCopies()]
+    const isType = subject.kind === 'type'
     const response = await ask(toDescription(columnsQuery(name, isType) + marks), [])
     const { columns: fields } = decodeDescription(response)
     await readToEnd(response.batches)
-    const query = isOlder ? TABLE_RECORD_QUERY : TABLE_DEFINITION_QUERY
-    const [row] = isType ? [] : await textRows(await ask(query, recordParameters(name)))
+    const [row] = isType
+      ? []
+      : await textRows(await ask(TABLE_DEFINITION_QUERY, recordParameters(name)))
     const [comment = null, sql] = row ?? []
     const record = parseTableRecord<TableRecord>(comment)
     const notes = record?.columns ?? []
@@ -188,7 +178,7 @@ export class ColumnTypes {
       : ''
     const quotients = quotientsOfView(view)
     const assumed = { relation: name, digest: columnsDigest(fields) }
-    const definition = isOlder ? undefined : definitionDigest(sql)
+    const definition = definitionDigest(sql)
     const relation: KnownRelation = {
       columns: fields.map((each, at) => {
         const {
@@ -208,17 +198,16 @@ export class ColumnTypes {
         record?.constraints.some(({ reference }) => changesRows(reference?.onDelete ?? 'a')) ??
         false,
       alwaysGenerated: notes.filter(({ identity }) => identity === 'a').map((each) => each.name),
-      numbered: isOlder ? null : await numberedIn(name, sql ?? '', ask),
+      numbered: await numberedIn(name, sql ?? '', ask),
       mark:
         columnsMark(
           isType
             ? { ...assumed, kind: 'type' }
             : { ...assumed, record: recordDigest(comment), definition },
         ) + viewMark,
-      expiresAtMs: isOlder ? clock.nowMs() + OLDER_COPIES_CACHED_MS : null,
     }
     this.#deps.changes.count++
-    ;(this.#own ?? shared).set(this.#keyOf(subject), relation)
+    ;(this.#own ?? this.#deps.shared).set(this.#keyOf(subject), relation)
     return relation
   }
 

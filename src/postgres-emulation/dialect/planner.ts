@@ -3,7 +3,7 @@
  * translated by its types (`typed/`). For all others, plan-statement.ts changes single tokens.
  */
 import { checkNesting } from '../../sql/nesting.ts'
-import { LruMap } from '../../base/core/lru-map.ts'
+import { type Cache, createCache } from '../../base/core/cache.ts'
 import { MeshError } from '../../base/errors.ts'
 import { ParserPool } from '../../engines/postgres/statements/parser-pool.ts'
 import { cannotDescribe } from '../../query-protocol/description.ts'
@@ -59,7 +59,6 @@ import {
   translateStatement,
 } from './typed/translate.ts'
 import { storingChanges } from './typed/statements/own-changes.ts'
-import { QUOTIENT_AS_FLOAT } from './typed/stored-quotients.ts'
 import { UNKNOWN } from './typed/types.ts'
 
 const CACHED_MAX = 1024
@@ -84,12 +83,12 @@ interface Shared {
   readonly parser: ParserPool
   readonly alike: AlikeTrees
   /** Null for a text that PostgreSQL's parser refuses. */
-  readonly statements: LruMap<Statement | null>
-  readonly relations: LruMap<KnownRelation>
-  readonly names: LruMap<KnownNames>
+  readonly statements: Cache<{ readonly statement: Statement | null }>
+  readonly relations: Cache<KnownRelation>
+  readonly names: Cache<KnownNames>
   readonly changes: { count: number }
-  readonly draws: LruMap<LastDraws>
-  readonly plans: LruMap<Shape>
+  readonly draws: Cache<LastDraws>
+  readonly plans: Cache<Shape>
 }
 
 const sharedByNode = new WeakMap<EmulationInspection, Shared>()
@@ -101,12 +100,12 @@ function sharedOf(inspection: EmulationInspection): Shared {
   const shared: Shared = {
     parser,
     alike: new AlikeTrees(),
-    statements: new LruMap(CACHED_MAX, CACHED_CHARACTERS_MAX),
-    relations: new LruMap(CACHED_MAX),
-    names: new LruMap(CACHED_MAX),
+    statements: createCache(CACHED_MAX, CACHED_CHARACTERS_MAX),
+    relations: createCache(CACHED_MAX),
+    names: createCache(CACHED_MAX),
     changes: { count: 0 },
-    draws: new LruMap(CACHED_MAX),
-    plans: new LruMap(CACHED_MAX, CACHED_CHARACTERS_MAX),
+    draws: createCache(CACHED_MAX),
+    plans: createCache(CACHED_MAX, CACHED_CHARACTERS_MAX),
   }
   sharedByNode.set(inspection, shared)
   inspection.onClose("PostgreSQL's parser", () => Promise.resolve(parser.close()))
@@ -152,7 +151,6 @@ export class Planner {
       changes: this.#shared.changes,
       database,
       clock: inspection.clock,
-      hasOlderCopies: () => inspection.postgresServers.ownerOf(database).hasOlderCopies,
     })
     this.sequences = new SessionSequences(this.#shared.draws, database)
     this.#kept = new KeptPlans({
@@ -179,7 +177,7 @@ export class Planner {
   }
 
   async #planAnew(sql: string, request: PlanRequest): Promise<StatementPlan> {
-    const { session, inspection, database } = this.#deps
+    const { session } = this.#deps
     // PostgreSQL's parser needs minutes for a long chain of signs.
     checkNesting(sql)
     const isOwnSql = session.setting?.('reedbase.dialect') === 'duckdb'
@@ -206,16 +204,8 @@ export class Planner {
         : await this.#planResolved(text, asked, text === sql ? statement : null)
       const record =
         statement === null ? undefined : recordOfNewTable(text, resolved, plan.typed?.quotients)
-      // Engines before 0.5 do not check that the table is new, so it could lose its record.
-      const isNew =
-        record !== undefined && !inspection.postgresServers.ownerOf(database).hasOlderCopies
-      const afterwards = isNew ? await this.#qualified(record) : undefined
-      const isLost = record !== undefined && !isNew && (plan.typed?.quotients?.length ?? 0) > 0
-      const warnings = [
-        ...(resolved.warnings ?? []),
-        ...(plan.warnings ?? []),
-        ...(isLost ? [QUOTIENT_AS_FLOAT] : []),
-      ]
+      const afterwards = record === undefined ? undefined : await this.#qualified(record)
+      const warnings = [...(resolved.warnings ?? []), ...(plan.warnings ?? [])]
       return { ...forClient(plan, resolved, nameMarks), afterwards, warnings }
     })
   }
@@ -373,13 +363,13 @@ export class Planner {
   async #parse(sql: string): Promise<Statement | null> {
     const { parser, alike, statements } = this.#shared
     const known = statements.get(sql)
-    if (known !== undefined) return known
+    if (known !== undefined) return known.statement
     const parse: Parse = (text) => parser.tree(this.#deps.database, text)
     const statement = await parseStatement(sql, (text) => alike.tree(text, parse)).then(
       inspect,
       ignoreSyntax,
     )
-    if (sql.length <= STATEMENT_CHARACTERS_MAX) statements.set(sql, statement)
+    if (sql.length <= STATEMENT_CHARACTERS_MAX) statements.set(sql, { statement })
     return statement
   }
 

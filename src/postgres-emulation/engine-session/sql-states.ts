@@ -92,6 +92,7 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
   'Invalid Input': [
     [/: relation ".*" does not exist$/, '42P01'],
     [/: unrecognized configuration parameter "/, '42704'],
+    [/: MERGE command cannot affect row a second time$/, '21000'],
     [/ /, '22023'],
   ],
   'Invalid type': [

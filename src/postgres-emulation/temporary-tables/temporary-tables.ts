@@ -37,11 +37,15 @@ export class TemporaryTables {
     return this.#isLocked ? this.#name : undefined
   }
 
+  isOwn(schema: string): boolean {
+    return schema === this.#name
+  }
+
   /** Passes a client's statement on with the schema's real name. @throws MeshError, SessionError */
   async withSchema<T>(sql: string, use: (sql: string) => Promise<T>): Promise<T> {
     const { isDuckDb, lock, run } = this.#deps
     if (!MAY_CONCERN.test(sql)) return await use(sql)
-    refuseHiddenSchemas(sql, (schema) => schema === this.#name)
+    refuseHiddenSchemas(sql, (schema) => this.isOwn(schema))
     const { text, createsTable } = rewriteTemporary(sql, this.#name)
     if (!text.isChanged || (createsTable && !(await isDuckDb()))) return await use(sql)
     if (createsTable) {

@@ -31,7 +31,6 @@ import { readSettingStatement, type SettingStatement, unreadAfter } from './sett
 import { startSettings } from './start-settings.ts'
 import { dateStyle, readMs } from './value-forms.ts'
 import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
-import { OLDER_ROWS } from '../../query-protocol/core/older-rows.ts'
 import { SCHEMA_CHANGE } from '../../query-protocol/core/schema-warning.ts'
 
 /** The access that a session currently has at the local copy of its database. */
@@ -122,6 +121,21 @@ export class SessionSettings {
     this.#start = this.#session
   }
 
+  /**
+   * Takes values that rank below those of the startup packet, as `ALTER ROLE … SET` gives them.
+   * Returns the errors of those that it ignores.
+   */
+  setDefaults(defaults: Readonly<Record<string, string>>): SettingError[] {
+    const [start, session] = [this.#start, this.#session]
+    this.#session = NONE
+    const errors = Object.entries(defaults).flatMap(
+      ([name, value]) => this.setIfValid(name, value) ?? [],
+    )
+    this.#start = new Map([...this.#session, ...start])
+    this.#session = session === start ? this.#start : new Map([...this.#session, ...session])
+    return errors
+  }
+
   /** @throws SettingError if the name is unknown */
   get(name: string): string {
     const key = name.toLowerCase()
@@ -201,8 +215,6 @@ export class SessionSettings {
   noticesOf(warnings: readonly QueryWarning[] = []): readonly ReportFields[] {
     const level = this.#valueOf('client_min_messages')
     return warnings.flatMap((warning) => {
-      if (warning.kind === OLDER_ROWS.kind)
-        return this.warningsOf([{ message: OLDER_ROWS.message, hint: OLDER_ROWS.nextStep }])
       if (warning.kind === SCHEMA_CHANGE)
         return this.warningsOf([{ message: warning.message, hint: warning.nextStep ?? '' }])
       return level === 'warning' || level === 'error' ? [] : [warningNotice(warning)]

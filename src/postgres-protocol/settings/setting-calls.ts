@@ -25,7 +25,7 @@ export interface SettingSelect {
 export interface UnreadAfter {
   readonly kind: 'unread-after'
   /**
-   * Whether a PostgreSQL server may run it all the same, as since version 0.7.0: the call has an
+   * Whether a PostgreSQL server may run it all the same: the call has an
    * unusual spelling and outlasts the transaction, so the server reports the value afterwards.
    */
   readonly isLeftToServer: boolean

@@ -219,7 +219,7 @@ export interface Standing {
   readonly canMove: boolean
   /** The block would keep its isolation and its `now()`. */
   readonly movesUnnoticed: boolean
-  /** The primary could take the block now, or the block may write and so waits for one. */
+  /** The block may go to the primary, which could take it now or is waited for by a writer. */
   readonly hasPrimary: boolean
   readonly isOnWorker: boolean
   /** The replica may cancel a long read, and the session has not chosen it. */

@@ -1,6 +1,6 @@
 /**
- * Decides whether a client's messages are sent again, and what becomes of its transaction block,
- * after a server has lost or refused them. A message is sent again only if it cannot write twice.
+ * Keeps a client's messages and its transaction block after a server has lost or refused them.
+ * Whether they are sent again is up to `nextStep`, as for any other request.
  *
  *     sending ── lost with work ──▶ judging ── harmless ──▶ resending ── taken ──▶ sending
  *        │                             └── anything else: the client is told ──▶ sending
@@ -8,18 +8,29 @@
  */
 import { assert } from '../../base/core/assert.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
+import {
+  isCrash,
+  nextStep,
+  type Outcome,
+  type OutcomeKind,
+} from '../../queries/placement/core/next-step.ts'
 import type { LostBatches } from '../translation/batches.ts'
 import type { Request } from '../request.ts'
 import type { Kinds } from '../statement-access.ts'
 import { Current } from '../transaction.ts'
 import { BLOCK_FAILED, type ReopenedBlock } from './client-block.ts'
-import { FATE_REPORTS, fateOf, isInBlockAfter, lostWith, type LostWork } from './lost-work.ts'
+import {
+  CRASHED,
+  FATE_REPORTS,
+  fateOf,
+  isInBlockAfter,
+  lostWith,
+  type LostWork,
+} from './lost-work.ts'
 import { asFatal } from './report.ts'
 
-/** Connections that may be lost for one request of the client. */
-const LOSSES_MAX = 3
-
 export interface Loss extends Omit<LostWork, 'kinds' | 'isPipeline'> {
+  readonly kind: 'ended' | 'lost' | 'crashed'
   readonly batches: LostBatches
   /** The messages sent since the server was last quiet; null if they were too large to keep. */
   readonly request: Request | null
@@ -60,15 +71,17 @@ export type InLostBlock =
   | { readonly kind: 'refuse'; readonly report: ReportFields }
 
 const SENDING: State = { name: 'sending' }
+const NONE: readonly Outcome[] = []
 
 export class DeliveryMachine {
   readonly #current: Current
   #state: State = SENDING
-  #losses = 0
+  /** The attempts since the client last had an answer. */
+  #outcomes: readonly Outcome[] = NONE
   #refusal: ReportFields | null = null
   /**
-   * Set while a read is sent again that the primary has lost. It may have written through a view,
-   * so only a standby may run it. Otherwise this is its error.
+   * Set while a read is sent again that only a standby may run: the primary has lost it, and it may
+   * have written there, or it has crashed a server. Otherwise this is its error.
    */
   doubt: ReportFields | null = null
 
@@ -87,12 +100,12 @@ export class DeliveryMachine {
 
   /** Connections that were lost or left since the client last had an answer. */
   get losses(): number {
-    return this.#losses
+    return this.#outcomes.length
   }
 
-  /** Whether messages would still be sent again after one more loss. */
-  get mayLoseAnother(): boolean {
-    return this.#losses + 1 < LOSSES_MAX
+  /** Whether harmless messages would still be sent again after this outcome. */
+  mayGoOnAfter(kind: OutcomeKind, to: 'replica' | 'primary' = 'replica'): boolean {
+    return mayTry(to, [...this.#outcomes, { kind, peerId: '' }], true)
   }
 
   /** The client's transaction block, if it began on another connection. */
@@ -102,7 +115,7 @@ export class DeliveryMachine {
 
   /** Whether the next messages go out for the first time, and need no block to be reopened. */
   get isPlain(): boolean {
-    return this.#losses === 0 && this.#current.transaction.stage === 'placed'
+    return this.#outcomes === NONE && this.#current.transaction.stage === 'placed'
   }
 
   get isBlockLost(): boolean {
@@ -143,7 +156,7 @@ export class DeliveryMachine {
 
   /** `isFailed` means that the server's transaction block has failed. */
   handleAnswered(isFailed: boolean): void {
-    this.#losses = 0
+    this.#outcomes = NONE
     this.doubt = null
     if (!isFailed || !this.isBlockLost) this.#current.place()
   }
@@ -151,6 +164,7 @@ export class DeliveryMachine {
   /** The node has failed a batch itself. A block that the client has begun fails, too. */
   handleFailed(isInBlock: boolean): void {
     this.#refusal = this.doubt = null
+    this.#outcomes = NONE
     this.#failBlock(isInBlock)
   }
 
@@ -160,16 +174,21 @@ export class DeliveryMachine {
   }
 
   /** A replica has refused the messages, and so has not run them. */
-  handleRefused(report: ReportFields, request: Request, block: ReopenedBlock | null): void {
+  handleRefused(
+    report: ReportFields,
+    request: Request,
+    block: ReopenedBlock | null,
+    kind: OutcomeKind = 'refused',
+  ): void {
     if (block === null) this.#current.place()
     else this.#current.move(block)
     this.#refusal = report
-    this.handleSkipped(request)
+    this.handleSkipped(request, kind)
   }
 
-  /** The server has not run the messages. */
-  handleSkipped(request: Request): void {
-    this.#losses++
+  /** The messages have had no effect at their server. */
+  handleSkipped(request: Request, kind: OutcomeKind = 'ended'): void {
+    this.#outcomes = [...this.#outcomes, { kind, peerId: '' }]
     this.putBack(request)
   }
 
@@ -180,12 +199,15 @@ export class DeliveryMachine {
   }
 
   handleLost(loss: Loss): AfterLoss {
-    this.#losses++
-    if (loss.batches.ended > 0 || loss.batches.isOpen) {
+    const hasWork = loss.batches.ended > 0 || loss.batches.isOpen
+    const earlier = this.#outcomes
+    // A connection that had none of the client's work says nothing about that work.
+    this.#outcomes = [...earlier, { kind: hasWork ? loss.kind : 'ended', peerId: '' }]
+    if (hasWork) {
       this.#state = { name: 'judging', loss }
       return { kind: 'judge' }
     }
-    if (this.#losses > LOSSES_MAX) return { kind: 'end', report: lostWith('each new one') }
+    if (!mayTry('replica', earlier, true)) return { kind: 'end', report: lostWith('each new one') }
     if (loss.isInTransaction && this.block === null) this.#current.lose('untold')
     return { kind: 'go-on' }
   }
@@ -201,8 +223,11 @@ export class DeliveryMachine {
     const isLoneRead = fate === 'unknown' && loss.fitsReplica === true && !wasInBlock && !isPipeline
     const fitsStandby =
       isLoneRead && fateOf({ ...loss, kinds, isPipeline, isReadOnly: true }) === 'rerun'
+    const outcomes = this.#outcomes.with(-1, { kind: loss.kind, peerId: '', mayHaveRun: true })
+    const mayRepeat = fate === 'rerun' || fitsStandby
     if (fitsStandby) this.doubt = FATE_REPORTS.unknown
-    if ((fate === 'rerun' || fitsStandby) && request !== null && this.#losses < LOSSES_MAX) {
+    else if (fate !== 'unknown' && outcomes.some(isCrash)) this.doubt = CRASHED
+    if (request !== null && mayTry('replica', outcomes, mayRepeat)) {
       this.#failBlock(wasInBlock)
       this.#state = { name: 'resending', request }
       return { kind: 'resend' }
@@ -230,4 +255,14 @@ export class DeliveryMachine {
     this.#current.place()
     return { kind: 'roll-back' }
   }
+}
+
+/** A session is placed anew for each attempt, so it asks only about the kind of server. */
+function mayTry(
+  place: 'replica' | 'primary',
+  earlier: readonly Outcome[],
+  mayRepeat: boolean,
+): boolean {
+  const isPrimary = (): boolean => place === 'primary'
+  return nextStep({ earlier, round: [], copies: [place], isPrimary, mayRepeat }).kind === 'try'
 }

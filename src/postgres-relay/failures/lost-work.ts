@@ -80,6 +80,16 @@ export const FATE_REPORTS: Readonly<Record<'undone' | 'unknown', ReportFields>> 
   },
 }
 
+/** Not 40001, after which frameworks would send the statement again by themselves. */
+export const CRASHED: ReportFields = {
+  S: 'ERROR',
+  V: 'ERROR',
+  C: '57P02',
+  M: 'a PostgreSQL server crashed while it ran the statement',
+  D: 'The statement may be the cause, so no other server gets it. Its transaction was not kept.',
+  H: "Check the servers' logs before you send it again.",
+}
+
 const ADMIN_SHUTDOWN = '57P01'
 const IDLE = fatal(
   '57P05',
@@ -98,7 +108,7 @@ export function endOfSession(
 ): ReportFields | null {
   if (loss === 'idle') return IDLE
   // If the server runs on, an administrator has terminated this session.
-  const isTerminated = said?.['C'] === ADMIN_SHUTDOWN && loss !== 'stopped'
+  const isTerminated = said?.['C'] === ADMIN_SHUTDOWN && loss === 'failed'
   if (said !== null && (isTerminated || !SHUTDOWN_CODES.has(said['C']))) return said
   return lostState === null ? null : lostWith(lostState)
 }

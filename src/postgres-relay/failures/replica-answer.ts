@@ -22,17 +22,22 @@ export function isReplicaRefusal({ C, R }: ReportFields): boolean {
   return REFUSAL_CODES.has(C) || CONFLICT_CODES.has(C) || R === 'call_string_check_hook'
 }
 
-/** Returns the first error in the start of an answer, or else whether the answer has ended. */
-export function endOfAnswer(bytes: Buffer): ReportFields | boolean {
-  for (let at = 0; at + MESSAGE_HEAD_BYTES <= bytes.length;) {
+/** Returns the errors in the answer to the first batches, and how many of those have ended. */
+export function readAnswer(
+  bytes: Buffer,
+  batchesMax: number,
+): { errors: ReportFields[]; batches: number } {
+  const answer = { errors: [] as ReportFields[], batches: 0 }
+  for (let at = 0; at + MESSAGE_HEAD_BYTES <= bytes.length && answer.batches < batchesMax;) {
     const end = messageEnd(bytes, at)
     if (end > bytes.length) break
     // The relay reports a malformed message.
-    if (end < at + MESSAGE_HEAD_BYTES || bytes[at] === BackendMessage.ready) return true
-    if (bytes[at] === BackendMessage.error) return readReport(bytes, at)
+    if (end < at + MESSAGE_HEAD_BYTES) return { ...answer, batches: Infinity }
+    if (bytes[at] === BackendMessage.ready) answer.batches++
+    if (bytes[at] === BackendMessage.error) answer.errors.push(readReport(bytes, at))
     at = end
   }
-  return false
+  return answer
 }
 
 export class ReplicaAnswer {
@@ -75,7 +80,7 @@ export class ReplicaAnswer {
       else if (this.#lastType === BackendMessage.portalSuspended) this.wasSuspended = true
       else if (this.#lastType === BackendMessage.error) {
         const report = readReport(bytes, at)
-        if (isReplicaRefusal(report) || faultOfSqlState(report['C']) !== null) return report
+        if (isReplicaRefusal(report) || faultOfSqlState(report['C'], report['F'])) return report
         if (isFatal(report)) {
           this.clear()
           return bytes.subarray(at, end)

@@ -1,12 +1,14 @@
 /** Finds where a session stands at a setback, and carries out the remedy of ../core/session.ts. */
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
+import type { OutcomeKind } from '../../queries/placement/core/next-step.ts'
 import { valuesIn } from '../client-batches.ts'
-import { remedyFor, type Standing } from '../core/session.ts'
+import { remedyFor, type Setback, type Standing } from '../core/session.ts'
 import type { Exchange, Incident } from '../exchange.ts'
 import { longReasonOf, movesUnnoticed } from '../need.ts'
 import type { Request } from '../request.ts'
 import type { Kinds } from '../statement-access.ts'
 import { LEFT_AS_LONG } from './client-block.ts'
+import type { Loss } from './delivery-machine.ts'
 import { endOfSession, FATE_REPORTS } from './lost-work.ts'
 import { CONFLICT_CODES } from './replica-answer.ts'
 import { isFatal } from './report.ts'
@@ -17,11 +19,26 @@ import { isFatal } from './report.ts'
  */
 export type Recovery = 'stayed' | 'left' | { readonly end: ReportFields | null }
 
+const OUTCOMES: Readonly<Record<Exclude<Setback, 'loss'>, OutcomeKind>> = {
+  refusal: 'refused',
+  'long-read': 'long',
+  trouble: 'late',
+  'not-level': 'behind',
+  'failed-reset': 'ended',
+  silence: 'ended',
+}
+
+function outcomeOf({ backend }: Exchange, { setback, loss }: Incident): OutcomeKind {
+  if (setback !== 'loss') return OUTCOMES[setback]
+  return backend.lastWord !== null ? 'ended' : loss === 'crashed' ? loss : 'lost'
+}
+
 export function recover(exchange: Exchange, incident: Incident): Recovery {
   const { backend, translator, sent, delivery, runs } = exchange
   const [{ setback, report }, { request }, { link }] = [incident, sent, backend]
   const isAlive = setback === 'refusal' || setback === 'long-read' || setback === 'trouble'
   const refused = setback === 'refusal' ? refusedBy(exchange, incident) : []
+  const outcome = outcomeOf(exchange, incident)
   if (setback === 'failed-reset') backend.release('broken')
   const next = isAlive ? (request?.runKinds ?? null) : null
   const at = standingOf(exchange, incident, next)
@@ -34,7 +51,7 @@ export function recover(exchange: Exchange, incident: Incident): Recovery {
       // The client gets this error if the primary does not take the request.
       const cause = report ?? (isAlive ? LEFT_AS_LONG : FATE_REPORTS.undone)
       const block = at.isInBlock ? exchange.takeBlock(cause, next) : null
-      if (request !== null) delivery.handleRefused(cause, request, block)
+      if (request !== null) delivery.handleRefused(cause, request, block, outcome)
       else if (block !== null) delivery.handleMoved(block, cause)
       exchange.watch.refused = refused
       if (setback === 'long-read') learnLong(exchange, request as Request)
@@ -47,7 +64,7 @@ export function recover(exchange: Exchange, incident: Incident): Recovery {
       break
     }
     case 'resend':
-      delivery.handleSkipped(request as Request)
+      delivery.handleSkipped(request as Request, outcome)
       exchange.detach()
       if (isFatal(report as ReportFields)) backend.handleFailed(false)
       runs.handleLost(undefined)
@@ -57,13 +74,13 @@ export function recover(exchange: Exchange, incident: Incident): Recovery {
       exchange.unsend()
       break
     case 'leave':
-      delivery.handleSkipped(request as Request)
+      delivery.handleSkipped(request as Request, outcome)
       exchange.routes.handleBehind()
       exchange.abandon()
       runs.handleLost(undefined)
       break
     case 'judge':
-      recovery = lose(exchange, at)
+      recovery = lose(exchange, at, outcome as Loss['kind'])
       break
     case 'end':
       // No error can follow a part of a message, which `detach` forgets.
@@ -85,10 +102,11 @@ export function couldLeaveAfter(exchange: Exchange, report: ReportFields): boole
 /** `next` are the statements with which a block would go on. */
 function standingOf(
   exchange: Exchange,
-  { setback, report, loss = 'failed' }: Incident,
+  incident: Incident,
   next: Kinds,
 ): Standing & { readonly end: ReportFields | null } {
-  const { backend, translator, sent, routes } = exchange
+  const { backend, translator, sent, routes, delivery } = exchange
+  const [{ setback, report, loss = 'failed' }, outcome] = [incident, outcomeOf(exchange, incident)]
   const { movable } = exchange.current.transaction
   const { isStateUnknown, isWithinMessage } = translator
   const hasRequest = !sent.isEmpty
@@ -112,21 +130,28 @@ function standingOf(
     canMove: backend.mayLeaveReplica && !isWithinMessage && (!isInBlock || blockCanMove),
     movesUnnoticed:
       movable !== null || ((isSilence || setback === 'trouble') && movesUnnoticed(exchange)),
-    hasPrimary: movable === 'may-write' || routes.blockObstacle() === null,
+    hasPrimary:
+      (movable === 'may-write' || routes.blockObstacle() === null) &&
+      (!hasRequest || delivery.mayGoOnAfter(outcome, 'primary')),
     isOnWorker: routes.isAtWorker,
     limitsReads: exchange.limitsRead,
-    isDispensable: !isTied && !translator.mayHaveCodeState && exchange.delivery.mayLoseAnother,
+    isDispensable: !isTied && !translator.mayHaveCodeState && delivery.mayGoOnAfter(outcome),
     isHarmless: backend.isOnStandby || (setback === 'trouble' && report !== undefined),
     isFatal: end !== null || isWithinMessage,
     isConflict: pin === null && CONFLICT_CODES.has(end?.['C']),
   }
 }
 
-function lose(exchange: Exchange, { isInBlock, isAnswered }: Standing): Recovery {
+function lose(
+  exchange: Exchange,
+  { isInBlock, isAnswered }: Standing,
+  kind: Loss['kind'],
+): Recovery {
   const { backend, routes } = exchange
   const { request } = exchange.sent
   const isAtReplica = backend.isOnReplica && !routes.isAtWorker
   const lost = {
+    kind,
     request,
     isInTransaction: exchange.translator.isInTransaction,
     wasInBlock: isInBlock,

@@ -21,7 +21,7 @@ export interface ServerLinksPlane extends Stoppable {
 
 export function openServerLinks(deps: ServerLinksDeps): ServerLinksPlane {
   const { membership, databases, routing, placement, clock } = deps
-  const classifier = new StatementClassifier(() => Promise.resolve(null))
+  const classifier = new StatementClassifier()
   const targets = new ServerTargets({
     databases,
     placement,

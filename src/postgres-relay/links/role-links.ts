@@ -1,4 +1,4 @@
-/** Takes the server connections of one session that runs as its own role (`roles=server`). */
+/** Takes the server connections of one session that runs as its own role. */
 import { background } from '../../base/background.ts'
 import { RecentMap } from '../../base/core/recent-map.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -51,20 +51,24 @@ export class RoleLinks {
    * @throws ServerRefusal with the server's verdict; MeshError if no server can be asked
    */
   async logIn(signal: AbortSignal): Promise<void> {
+    const owner = this.#deps.targets.ownerOf(this.#deps.database)
+    // The default level sees every commit too, and does not wait for a primary that hangs.
+    const current = owner.consistencyOf({}) === 'latest' ? {} : ({ consistency: 'strong' } as const)
     if (this.#hasPrimary())
       try {
-        return await this.#logIn('strong', signal)
+        return await this.#logIn(current, signal)
       } catch (error) {
         // The primary may have failed meanwhile.
-        if (error instanceof ServerRefusal || signal.aborted || this.#hasPrimary()) throw error
+        const isReached = this.#hasPrimary() && !owner.reads.outage.isUnreached
+        if (error instanceof ServerRefusal || signal.aborted || isReached) throw error
       }
-    await this.#logIn('eventual', signal)
+    await this.#logIn({ consistency: 'eventual' }, signal)
   }
 
-  async #logIn(consistency: 'strong' | 'eventual', signal: AbortSignal): Promise<void> {
+  async #logIn(hints: TakeRequest['hints'], signal: AbortSignal): Promise<void> {
     const { targets, database } = this.#deps
     const access = targets.splitOf(database, {}).isSplit ? 'read' : 'write'
-    const request = { database, hints: { consistency }, receiver: NO_RECEIVER }
+    const request = { database, hints, receiver: NO_RECEIVER }
     const { link } = await this.take({ ...request, access, signal })
     const isAtReplica = isStandby(link.state)
     link.release('clean')

@@ -247,15 +247,17 @@ export class ServerTargets {
     const code = new CodeCatalog(
       (sql, isNeeded = false) => this.ask(database, sql, { role: role(), isNeeded }),
       () => !this.hasServerRoles(database) && this.ownerOf(database).local === null,
+      () => this.ownerOf(database).carriedSettings,
     )
     const throughPeer: KindSource = {
       kindsOf: (sql, version) => this.#deps.classifier.kindsOf(sql, version, code),
       code,
     }
-    return () =>
-      this.ownerOf(database).postgresEngines.find(
-        (engine) => engine.isReady() && engine.role === 'primary',
-      ) ?? throughPeer
+    return () => {
+      const { postgresEngines, reads } = this.ownerOf(database)
+      const primary = postgresEngines.find((one) => one.isReady() && one.role === 'primary')
+      return primary === undefined || reads.outage.isDown ? throughPeer : primary
+    }
   }
 
   /** Returns the judge of what a worker of a Citus cluster may run. It may ask through a peer. */
@@ -286,12 +288,14 @@ export class ServerTargets {
   ): Promise<string | null> {
     if (role === undefined && this.hasServerRoles(database)) return null
     const { clock } = this.#deps
+    const owner = this.ownerOf(database)
+    const hasPrimary = owner.hasWriter() && !owner.reads.outage.isDown
     let link: ServerLink | null = null
     try {
       const taken = await (role ?? this).take({
         database,
         access,
-        hints: { consistency: this.ownerOf(database).hasWriter() ? 'strong' : 'eventual' },
+        hints: { consistency: hasPrimary ? 'strong' : 'eventual' },
         // The pool tells its borrowers apart by their receivers.
         receiver: { ...NO_RECEIVER, isQuiet: () => false },
         signal: new AbortController().signal,
@@ -303,7 +307,7 @@ export class ServerTargets {
         await resetIfUsed(on, clock)
         return { value: await queryOn(on, sql, clock) }
       }
-      const { silence } = this.ownerOf(database).reads
+      const { silence } = owner.reads
       const answer = await silence.unlessSilent(taken.route.executedBy.peerId, () =>
         query(taken.link),
       )

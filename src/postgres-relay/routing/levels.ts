@@ -1,6 +1,5 @@
 /** Compares hints by what a read must see. */
-import type { ReadLevel } from '../../base/core/consistency.ts'
-import { shownLevel } from '../../databases/copies/read-positions.ts'
+import { type ReadLevel, shownLevel } from '../../base/core/consistency.ts'
 import type { Database } from '../../databases/database.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 

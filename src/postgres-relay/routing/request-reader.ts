@@ -12,6 +12,7 @@ import {
   type SettingValues,
 } from '../../postgres-protocol/settings/session-settings.ts'
 import { startSettings } from '../../postgres-protocol/settings/start-settings.ts'
+import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
 import { firstBatch, textsIn } from '../client-batches.ts'
 import { Request, withAfter, type Lookups, type Terms, type Wishes } from '../request.ts'
 import { showsPosition, UNKNOWN_POSITION } from '../shown-position.ts'
@@ -65,6 +66,18 @@ export class RequestReader {
       copyAccess: () => ({ isStandby: false, isReadOnly: false }),
     })
     this.#terms = { wishes: withAfter(this.#settings, this.#settings.after) }
+  }
+
+  /** Takes the settings of the session's role, before any request is sent. Returns the warnings. */
+  setDefaults(defaults: Readonly<Record<string, string>>): readonly ReportFields[] {
+    const settings = this.#settings
+    const errors = settings.setDefaults(defaults)
+    this.#terms = { wishes: withAfter(settings, settings.after) }
+    return settings.warningsOf(
+      errors.map(({ message }) => ({
+        message: `A setting of the role or the database is ignored: ${message}`,
+      })),
+    )
   }
 
   /** Returns a request for the messages' first `bytes`. `open` is null between transactions. */

@@ -93,7 +93,6 @@ export class Routes {
     hints: null,
     key: '',
   }
-  #readsOutlastWrites = false
   /** While the local primary takes everything, its route holds until the next check. */
   #local: { readonly report: RouteReport; readonly split: Split | null } | null = null
   /** See `ReadTimes.costMsOf`, for the current transaction. */
@@ -433,12 +432,7 @@ export class Routes {
       isReadOnly: this.#deps.isReadOnly || undefined,
       localRoute: isStillLocal ? (this.#local?.report ?? null) : null,
       writers: { home: this.#home, isSession: true, coordinator: fitsWorker ? null : 'required' },
-      connect: async (target) => {
-        const compared =
-          access === 'read' && isForData ? consistency.beforeReadsAt(target.peerId) : null
-        if (compared !== null) await compared
-        return await this.#kept.open(target, receiver, access)
-      },
+      connect: (target) => this.#kept.open(target, receiver, access),
     }
     const taken = await (asksOwn
       ? this.#takeGreeted(request, isForData)
@@ -476,13 +470,9 @@ export class Routes {
   }
 
   #follow(route: Route, link: ServerLink): void {
-    const { consistency } = this
-    const { access } = route
     this.#route = route
     this.isWritable = this.#kept.writable.has(link)
-    consistency.handleTaken(route)
-    if (access === 'read') this.#readsOutlastWrites = consistency.mayReturnAfterWrite
-    else if (!this.#readsOutlastWrites) this.#recent.delete('read')
+    this.consistency.handleTaken(route)
   }
 
   /** Takes the server that the node greets as: its own whatever the load, or else the primary. */

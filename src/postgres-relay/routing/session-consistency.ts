@@ -4,7 +4,7 @@
  * of the database.
  */
 import { background } from '../../base/background.ts'
-import { DEFAULT_CONSISTENCY, type ReadLevel } from '../../base/core/consistency.ts'
+import type { ReadLevel } from '../../base/core/consistency.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { ClientRecord } from '../../databases/copies/client-record.ts'
 import { permitAtPrimary } from '../../databases/copies/exemptions.ts'
@@ -20,9 +20,8 @@ import type { Database } from '../../databases/database.ts'
 import { positionIn } from '../../engines/postgres/server-positions.ts'
 import type { StatementKind } from '../../engines/postgres/statements/statement-kinds.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
-import { OLDER_ROWS } from '../../query-protocol/core/older-rows.ts'
 import { laterPosition } from '../../query-protocol/core/position.ts'
-import { namesLevel, type RouteHints } from '../../sql/hints.ts'
+import type { RouteHints } from '../../sql/hints.ts'
 import { isCrashEnd, isOrderlyEnd } from '../failures/report.ts'
 import type { TakeRequest } from '../links/server-targets.ts'
 import type { Request } from '../request.ts'
@@ -42,7 +41,6 @@ interface Place {
   readonly ofPrimary: Permit | null
   /** The level of the reads that the connection was taken for; null if it is for none. */
   readonly level: ReadLevel | null
-  readonly recordsReads: boolean
   /** The last transaction's demand, which serves the next one with the same hints. */
   last?: { readonly hints: Partial<RouteHints>; readonly demand: StandingDemand }
 }
@@ -50,17 +48,9 @@ interface Place {
 export interface SessionConsistencyDeps extends Pick<SessionPositionsDeps, 'pause'> {
   readonly owner: () => Database
   readonly statements: StatementAccess
-  readonly current: Pick<Current, 'transaction' | 'isStrict'>
+  readonly current: Pick<Current, 'transaction'>
   readonly notify: (notice: ReportFields) => void
   readonly clock: Clock
-}
-
-const OLDER_ROWS_REPORT: ReportFields = {
-  S: 'WARNING',
-  V: 'WARNING',
-  C: '01000',
-  M: OLDER_ROWS.message,
-  H: OLDER_ROWS.nextStep,
 }
 
 const NO_SERVER: Server = { peerId: '', access: 'write', hints: {}, isForData: false }
@@ -84,13 +74,6 @@ export class SessionConsistency {
   /** The position that follows the answer to the batch under way; `none` if it commits nothing. */
   #commit: Promise<string | null> | 'none' | null = null
   #writeCommits = 0
-  /** Whether the session's server may lack what it has read at another. */
-  #lacksSeen = false
-  /** The same for the primary, which stays so only for the request that has found it out. */
-  #isHidden = false
-  /** Whether that was so at the last return to the primary, which has had the warning. */
-  #wasHidden = false
-  #isWarned = false
 
   constructor(deps: SessionConsistencyDeps) {
     this.#deps = deps
@@ -113,7 +96,6 @@ export class SessionConsistency {
       epoch: owner.epoch,
       ofPrimary: permitAtPrimary(peerId, isPrimary),
       level: access === 'read' && isForData ? owner.consistencyOf(hints) : null,
-      recordsReads: !isPrimary && owner.recordsReads,
     })
   }
 
@@ -128,7 +110,7 @@ export class SessionConsistency {
 
   /** Whether a read needs nothing but its permit. */
   get takesPlainRead(): boolean {
-    return !this.hasComeBack && !this.wantsPosition && !this.isInDoubt
+    return !this.wantsPosition && !this.isInDoubt
   }
 
   /** Returns a position that covers the session's commits and what it carries. @throws MeshError */
@@ -166,14 +148,26 @@ export class SessionConsistency {
     const place = this.#place
     const { gate } = place.owner.reads
     const demand = this.#knownDemand(place)
-    if (demand !== null) return gate.soon(demand, this.#permit, finish)
+    const recheck = (permit: Permit | null): void =>
+      this.#isOutdated(permit) ? this.confirm(finish) : finish(permit)
+    if (demand !== null) return gate.soon(demand, this.#permit, recheck)
     const ask = (found: Demand): void => gate.soon(gate.standing(found), this.#permit, finish)
     background(this.#findDemand().then(ask), () => finish(null))
   }
 
   /** Waits longer than `confirm`, for a session that cannot simply leave its server. */
   async catchUp(patience: Patience): Promise<Permit | null> {
-    return await this.#owner().reads.gate.until(await this.#findDemand(), patience, this.#permit)
+    const { gate } = this.#owner().reads
+    const permit = await gate.until(await this.#findDemand(), patience, this.#permit)
+    return this.#isOutdated(permit) ? await this.catchUp(patience) : permit
+  }
+
+  /** Whether the primary was found down during the check, so that the session must see more. */
+  #isOutdated(permit: Permit | null): boolean {
+    const place = this.#place
+    if (!place.owner.reads.outage.isDown || typeof (permit?.basis ?? '') === 'string') return false
+    const demand = this.#knownDemand(place)
+    return demand?.level === 'latest' && permit?.meets(demand) === false
   }
 
   /** Returns the terms on which the current transaction is placed as a read. */
@@ -182,7 +176,7 @@ export class SessionConsistency {
     const { level, after } = await this.#findDemand()
     const isRaised = level !== this.#owner().consistencyOf(hints)
     return {
-      hints: isRaised ? { ...hints, consistency: DEFAULT_CONSISTENCY } : hints,
+      hints: isRaised ? { ...hints, consistency: 'node' } : hints,
       after: after === '' ? undefined : after,
     }
   }
@@ -198,8 +192,10 @@ export class SessionConsistency {
     const { last, owner } = place
     const hints = this.#deps.current.transaction.level
     const level = last?.hints === hints ? last.demand.level : owner.consistencyOf(hints)
-    // Every other level covers all writes through this node.
-    const written = level === 'eventual' ? this.positions.written : ''
+    // Every other level covers all writes through this node, unless the primary is down.
+    const isDown = level === 'latest' && owner.reads.outage.isDown
+    const written =
+      level === 'eventual' ? this.positions.written : isDown ? this.positions.known : ''
     if (written === null) return null
     const { carried } = this.positions
     const after = carried === '' ? written : laterPosition(written, carried)
@@ -217,7 +213,7 @@ export class SessionConsistency {
     const written = await this.positions.findWritten()
     return {
       peerId: this.#server.peerId,
-      level: written === null ? DEFAULT_CONSISTENCY : 'eventual',
+      level: written === null ? 'node' : 'eventual',
       maxStalenessMs: this.#deps.current.transaction.level.maxStalenessMs ?? null,
       after: laterPosition(written ?? '', this.positions.carried),
     }
@@ -225,39 +221,6 @@ export class SessionConsistency {
 
   isLagging(): boolean {
     return this.#owner().reads.isLagging(this.#server.peerId)
-  }
-
-  // Reads that go back
-
-  /** Compares a server with those that the session has read at. Null if that needs no wait. */
-  beforeReadsAt(peerId: string): Promise<unknown> | null {
-    const [owner, { hints }] = [this.#owner(), this.#deps.current.transaction.wishes]
-    this.#lacksSeen = false
-    if (namesLevel(hints) || owner.isPrimaryAt(peerId)) return null
-    const doubt = owner.reads.lacksSeen(this.#record, peerId, owner.consistencyOf(hints))
-    return doubt?.then((lacks) => (this.#lacksSeen = lacks)) ?? null
-  }
-
-  /** The same for a session that is back at the primary. */
-  beforePrimary(): Promise<unknown> | null {
-    const { owner, ofPrimary } = this.#place
-    if (ofPrimary === null || !this.#record.hasReadAtReplica) return null
-    const doubt = owner.reads.primaryLacksSeen(this.#record)
-    if (doubt === null) this.#wasHidden = false
-    const note = (lacks: boolean): void => {
-      this.#isHidden = lacks && !this.#wasHidden
-      this.#wasHidden = lacks
-    }
-    return doubt?.then(note) ?? null
-  }
-
-  get hasComeBack(): boolean {
-    return this.#record.hasReadAtReplica && this.#place.ofPrimary !== null
-  }
-
-  /** Whether the gate alone can tell that the last reads' server still serves after a write. */
-  get mayReturnAfterWrite(): boolean {
-    return !this.#lacksSeen
   }
 
   // What the session sends and gets
@@ -279,22 +242,10 @@ export class SessionConsistency {
   admit(request: Request, permit: Permit | null): void {
     const { peerId, access } = this.#server
     assertPermit(permit, peerId)
-    const { owner, ofPrimary } = this.#place
-    const isPrimary = ofPrimary !== null
-    const { current, notify } = this.#deps
+    const isPrimary = this.#place.ofPrimary !== null
     this.#batches++
     if (isPrimary && this.#mayWrite) this.#hasWritten ||= !this.#onlyReads(request)
-    const isChecked = typeof permit.basis !== 'string'
-    if (!isPrimary && isChecked) this.#permit = permit
-    if (!isPrimary && (isChecked || permit.basis === 'delegated'))
-      this.#record.hasReadAtReplica ||= !namesLevel(current.transaction.wishes.hints)
-    const isInDoubt = isPrimary
-      ? this.#isHidden
-      : (this.#lacksSeen || (this.#readsLatest && owner.reads.hasLostSightAt(peerId))) &&
-        !current.isStrict
-    if (isInDoubt && !this.#isWarned) notify(OLDER_ROWS_REPORT)
-    this.#isWarned = isInDoubt
-    this.#isHidden = false
+    if (!isPrimary && typeof permit.basis !== 'string') this.#permit = permit
     this.#mayHideWrite ||= isPrimary && request.kinds?.some(mayHideWrite) === true
     if (this.#record.pending !== null) return
     // A pinned session writes on whatever connection it has.
@@ -356,14 +307,13 @@ export class SessionConsistency {
    * `writeCommits` counts those that the server has called writes.
    */
   handleAnswer(writeCommits = this.#writeCommits): void {
-    const { owner, recordsReads } = this.#place
+    const { owner } = this.#place
     const isWrite = writeCommits !== this.#writeCommits
     this.#writeCommits = writeCommits
-    if (!this.#isWriting) {
-      if (recordsReads) owner.reads.handleRead(this.#record, this.#server.peerId)
-    } else if (this.#commit === 'none') owner.handleSeenAt(owner.primary?.peerId ?? '')
+    if (!this.#isWriting) return
+    if (this.#commit === 'none') owner.handleReadAt(owner.primary?.peerId ?? '')
     else if (this.#readsLatest && !isWrite && !this.#mayHideWrite)
-      owner.reads.positions.handleSeen(true)
+      owner.reads.positions.handleReadAtPrimary(true)
     else {
       if (this.#commit === null) owner.handleWritten()
       else owner.reads.positions.handleWrittenAt(this.#commit)

@@ -38,6 +38,8 @@ export class SessionPositions {
   #carried = ''
   /** The receipt of the last commit of a statement that the server has called a write. */
   #write: Receipt | null = null
+  /** The last position that such a receipt got before `#write`. */
+  #earlierWrite = ''
   /** The receipt of the primary's last answer, since any query there may write in a function. */
   #visit: Receipt | null = null
   /** The last epoch in which no failover had put any of these in doubt. */
@@ -93,6 +95,13 @@ export class SessionPositions {
     return isKnown ? position : null
   }
 
+  /** Covers the session's writes, except for last ones whose position the primary has not told. */
+  get known(): string {
+    const { owner, record } = this.#deps
+    const position = laterPosition(record.position, this.#write?.position ?? this.#earlierWrite)
+    return owner().reads.positions.isSuperseded(position) ? '' : position
+  }
+
   /** Returns null if the primary does not answer. */
   async findWritten(): Promise<string | null> {
     const { owner, record } = this.#deps
@@ -108,7 +117,9 @@ export class SessionPositions {
     const receipt = owner.reads.receipts.issue()
     if (receipt !== this.#visit) this.#pause = this.#deps.pause()
     this.#visit = receipt
-    if (isWrite) this.#write = this.#visit
+    if (!isWrite) return
+    this.#earlierWrite = this.#write?.position ?? this.#earlierWrite
+    this.#write = receipt
   }
 
   /** Whether `judge` has work: there is a new primary, which may lack one of the positions. */

@@ -2,14 +2,12 @@
  * The relay's questions run with the session's timeouts and rights. One that fails for these is
  * asked again in a form that avoids the obstacle, and the session keeps to that form.
  */
+import { INTERRUPTED, INTERRUPTIONS_MAX } from '../../engines/postgres/connections/session-check.ts'
 import type { ReportFields } from '../../postgres-protocol/wire/server-messages.ts'
 import { LIFT_TIMEOUTS } from './session-state.ts'
 
-/** SQLSTATEs of a timeout or a late cancel request, and of a revoked or dropped language. */
-const INTERRUPTED: ReadonlySet<string | undefined> = new Set(['57014', '55P03'])
+/** SQLSTATEs of a revoked or dropped language. */
 const UNUSABLE: ReadonlySet<string | undefined> = new Set(['42501', '42704'])
-/** A timeout of a millisecond may also end the statement that lifts it. */
-const REPEATS_MAX = 20
 
 export class QuestionObstacles {
   liftsTimeouts = false
@@ -28,7 +26,7 @@ export class QuestionObstacles {
     const isUnusable = UNUSABLE.has(error?.['C']) && !this.lacksPlpgsql
     this.liftsTimeouts ||= isInterrupted
     this.lacksPlpgsql ||= isUnusable
-    const mustRepeat = (isInterrupted || isUnusable) && this.#repeats < REPEATS_MAX
+    const mustRepeat = (isInterrupted || isUnusable) && this.#repeats < INTERRUPTIONS_MAX
     this.#repeats = mustRepeat ? this.#repeats + 1 : 0
     return mustRepeat
   }

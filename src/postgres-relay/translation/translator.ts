@@ -201,8 +201,9 @@ export class Translator {
     return this.#tracker.mayHave(...asked)
   }
 
-  /** Call it when the recent statements are known to have left nothing on the connection. */
-  handleTraceless(): void {
+  /** Call it when the recent statements have left nothing on the connection, except `lastval`. */
+  handleTraceless(lastval: string | null = null): void {
+    if (lastval !== null) this.#tracker.lastValue.handleRead(lastval)
     this.#tracker.forgetStatements()
   }
 

@@ -2,7 +2,7 @@
  * Runs one query on an engine. The query holds an admission slot from the start of the engine to
  * the end of its batches, and gives it back however it ends.
  */
-import { queryKind } from './core/query-kind.ts'
+import { outlineOf } from '../../sql/postgres-shape.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { EngineRequest, QueryEngine } from '../../engines/engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
@@ -213,7 +213,7 @@ class EngineRun implements BatchObserver {
     this.#rest()
     const ended = signal.aborted ? 'cancelled' : outcome
     if (ended === 'completed') this.#reportTime()
-    this.#ticket?.finish(ended, this.#serviceMs, queryKind(database, sql))
+    this.#ticket?.finish(ended, this.#serviceMs, `${database}:${outlineOf(sql)}`)
     this.#deps.uses?.handleEnd(database, 'queries')
   }
 }

@@ -2,10 +2,10 @@
  * Asks an engine which version of its data a read would see now. Concurrent reads share their
  * questions, so that one connection serves any number of them.
  */
+import { raceSignal } from 'race-signal'
 import type { Clock } from '../../base/time/clock.ts'
 import { SharedQuestion } from '../../base/time/shared-question.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
-import { unlessAborted } from '../../base/unless-aborted.ts'
 
 export interface DataVersionsDeps {
   readonly engines: ReadonlyMap<string, Pick<QueryEngine, 'dataVersion' | 'mayVary'>>
@@ -42,7 +42,7 @@ export class DataVersions {
    */
   async current(database: string, signal: AbortSignal): Promise<string | null> {
     signal.throwIfAborted()
-    return await unlessAborted(this.#questionOf(database).ask(signal), signal)
+    return await raceSignal(this.#questionOf(database).ask(signal), signal)
   }
 
   #questionOf(database: string): SharedQuestion<string> {

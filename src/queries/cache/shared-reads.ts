@@ -7,6 +7,7 @@
  * this node invalidate the results. So do changes by others, if the engine reports versions of its
  * data.
  */
+import { raceSignal } from 'race-signal'
 import type { CachedResult, ResultCache } from './core/result-cache.ts'
 import { resultKey } from './core/result-key.ts'
 import { mayBeVolatile } from '../../sql/volatile-sql.ts'
@@ -24,8 +25,7 @@ import type { QueryCoalescer } from './coalescing.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { DataVersions, type DataVersionsDeps } from './data-versions.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
-import { LruMap } from '../../base/core/lru-map.ts'
-import { unlessAborted } from '../../base/unless-aborted.ts'
+import { createCache } from '../../base/core/cache.ts'
 
 export interface SharedReadsDeps {
   readonly cache: ResultCache
@@ -64,7 +64,7 @@ export class SharedReads {
   readonly #timer: MachineTimer
   readonly #versions: DataVersions
   /** The answers of `mayVary`, by the database, the generation of its data, and the statement. */
-  readonly #verdicts = new LruMap<Promise<boolean>>(VERDICTS_MAX, VERDICT_CHARACTERS_MAX)
+  readonly #verdicts = createCache<Promise<boolean>>(VERDICTS_MAX, VERDICT_CHARACTERS_MAX)
 
   constructor(deps: SharedReadsDeps) {
     this.#deps = deps
@@ -111,7 +111,7 @@ export class SharedReads {
     // Only a read that comes again is worth a question to the engine.
     const isRepeated = cache.isHeld(clock.nowMs(), key) || coalescer?.isJoinable(key, priority)
     const verdict = isRepeated === true ? this.#mayVary(read) : undefined
-    if (verdict !== undefined && (await unlessAborted(verdict, signal)))
+    if (verdict !== undefined && (await raceSignal(verdict, signal)))
       return { ...(await start(signal)), answeredBy: 'engine' }
     const held = cache.lookup(clock.nowMs(), key)
     if (held !== null) return { ...replayed(held), answeredBy: 'cache' }

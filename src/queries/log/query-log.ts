@@ -13,7 +13,7 @@ import type {
   QueryWatch,
 } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
-import { isDeclined } from '../placement/forwarding.ts'
+import { isDeclined } from '../placement/outcomes.ts'
 import {
   type Caller,
   callerOf,

@@ -140,7 +140,8 @@ export class RelayedQueries {
     this.#reported++
     const record = query.toRecord(clock)
     onEnd(record)
-    if (query.isSlow) onSlow(record, toRequest(sql, { database: query.database }))
+    if (query.isSlow)
+      onSlow(record, { ...toRequest(sql, { database: query.database }), isOfRole: query.isOfRole })
   }
 
   #add({ database, route, run }: RelayedQuery): void {
@@ -280,6 +281,10 @@ export class RelayedQuery {
     this.route = route
     this.#rights = rights
     this.#application = application
+  }
+
+  get isOfRole(): boolean {
+    return this.#rights?.isRole === true
   }
 
   toRecord(clock: Pick<Clock, 'nowMs' | 'wallMs'>): QueryRecord {

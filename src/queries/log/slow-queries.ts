@@ -8,6 +8,7 @@ import type { QueryRecord, SlowQueryView } from './views.ts'
 import { MESH_DATABASE } from '../../base/name-forms.ts'
 import { formatDuration } from '../../base/core/duration-text.ts'
 import { holdsSecret } from '../../sql/secrets.ts'
+import { shapeOf } from '../../sql/shape.ts'
 import { recordedAttempts, recordedSql } from './recorded-statement.ts'
 
 /** Number of slow queries kept in memory. */
@@ -131,7 +132,10 @@ export class SlowQueries {
     this.#lines++
     const { database, durationMs, rows, executedBy, outcome, traceId } = record
     const node = executedBy === null ? 'no node' : executedBy.name
-    const text = sql.replaceAll(/\s+/g, ' ').slice(0, LOGGED_SQL_CHARS_MAX)
+    // A log usually travels further than the right to monitor, so it gets no values.
+    // Where a string ends after \' depends on a setting of the session.
+    const certain = sql.includes("\\'") ? sql.slice(0, sql.indexOf("'") + 1) : sql
+    const text = shapeOf(certain).text.slice(0, LOGGED_SQL_CHARS_MAX)
     log.warn(
       { database, durationMs, rows, outcome, traceId },
       `slow query on ${database}: ${formatDuration(durationMs)}, ${rows} ${rows === 1 ? 'row' : 'rows'}, ran on ${node}${text === '' ? '' : `: ${text}`}`,

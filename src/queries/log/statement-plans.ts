@@ -54,10 +54,7 @@ export class StatementPlans {
   }
 
   /** Never rejects. */
-  async planOf(
-    { executedBy, decision, code, credential }: QueryRecord,
-    request: QueryRequest,
-  ): Promise<Plan> {
+  async planOf({ executedBy, decision, code }: QueryRecord, request: QueryRequest): Promise<Plan> {
     const { self, engines, mode, clock } = this.#deps
     const { database, sql } = request
     // A query that failed before its first answer names no server. The primary can plan any.
@@ -76,7 +73,7 @@ export class StatementPlans {
     const isHere = executedBy !== null || decision === 'local' || decision === 'local-overloaded'
     if ((!isHere && listed === undefined) || engine === undefined)
       return noPlan('No node ran the query.')
-    if (credential === 'user' && (engine as Partial<PostgresEngine>).hasServerRoles === true)
+    if (request.isOfRole === true)
       return noPlan(
         "EXPLAIN would run the client's functions as the node's role. Use auto_explain.",
       )

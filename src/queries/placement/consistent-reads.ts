@@ -1,14 +1,12 @@
 /**
  * Enforces a read's consistency level. The database's gate (gate.ts) determines which replication
  * position a copy must have reached. The read carries that position to the copy in its field
- * `after`. A copy that is behind refuses the read, and own-writes.ts then tries a different copy.
+ * `after`. A copy that is behind refuses the read, which then goes to a different copy.
  */
+import { raceSignal } from 'race-signal'
 import type { ReadLevel } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
-import { unlessAborted } from '../../base/unless-aborted.ts'
-import type { ClientRecord } from '../../databases/copies/client-record.ts'
 import type { Demand, Permit } from '../../databases/copies/gate.ts'
-import { OLDER_ROWS } from '../../query-protocol/core/older-rows.ts'
 import type { Database } from '../../databases/database.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
@@ -25,15 +23,6 @@ export interface ReadAtCopy {
    * True if a different copy may answer instead, so that the read need not wait for a lagging one.
    */
   readonly mayLeave?: boolean
-}
-
-export interface Reader {
-  readonly record: ClientRecord
-  /**
-   * Whether to warn if a read may see older data than the client's previous read. False if the
-   * client has explicitly chosen a consistency level.
-   */
-  readonly isCompared: boolean
 }
 
 /**
@@ -65,7 +54,7 @@ export function demandOf(read: ReadAtCopy, after = ''): Demand {
 export function refusalOf(read: ReadAtCopy, why: 'behind' | 'too-old'): MeshError {
   const { database, peerId, consistency, maxStalenessMs } = read
   const error = behindError(database.name, peerId, consistency)
-  if (why === 'behind') return error
+  if (why === 'behind') return (consistency === 'latest' && database.reads.outage.refusal) || error
   return new MeshError(
     'ERR_TOO_STALE',
     `no copy of ${database.name} that could take the read is known to have all commits older than ${maxStalenessMs} ms`,
@@ -87,39 +76,8 @@ export function checkPrimary(database: Database, peerId: string, request: QueryR
 }
 
 /**
- * Runs a read and records which copy's data the client has seen. Adds a warning to the response if
- * the client may see older data than in an earlier read.
- */
-export async function inOrder(
-  { database, peerId, consistency }: ReadAtCopy,
-  reader: Reader | null,
-  run: () => Promise<QueryResponse>,
-): Promise<QueryResponse> {
-  const { reads } = database
-  const isPrimary = database.isPrimaryAt(peerId)
-  const isCompared = reader?.isCompared === true && (isPrimary || consistency !== 'latest')
-  const lacks = isCompared ? reads.lacksSeen(reader.record, peerId, consistency) : null
-  const doubt = consistency === 'latest' && !isPrimary ? reads.mayGoBackAt(peerId) : lacks
-  const mayGoBack = doubt !== null && (await doubt)
-  const response = await run()
-  database.handleSeenAt(peerId)
-  if (reader !== null) reads.handleRead(reader.record, peerId)
-  if (reader?.isCompared === true && !isPrimary) reader.record.hasReadAtReplica = true
-  return mayGoBack ? warned(response) : response
-}
-
-export function isWarned({ warnings = [] }: Pick<QueryResponse, 'warnings'>): boolean {
-  return warnings.includes(OLDER_ROWS)
-}
-
-export function warned(response: QueryResponse): QueryResponse {
-  if (isWarned(response)) return response
-  return { ...response, warnings: [OLDER_ROWS, ...(response.warnings ?? [])] }
-}
-
-/**
- * Runs a strong read at the local primary. Returns the result only after confirming that a takeover
- * cannot roll back the commits that the read has seen.
+ * Runs a read at the local primary. Returns the result only after confirming that the copy is still
+ * the primary, and that a takeover cannot roll back the commits that the read has seen.
  * @throws MeshError ERR_TOO_STALE if the copy may not answer; or any error that `run` throws
  */
 export async function atPrimary(
@@ -157,7 +115,7 @@ async function runAfter<R extends Pick<QueryRequest, 'after'>, T>(
   run: (request: R, permit: Permit) => Promise<T>,
 ): Promise<T> {
   const { database, peerId, consistency, mayLeave = false } = read
-  const permit = await unlessAborted(database.reads.gate.toCarry(demand, mayLeave), signal)
+  const permit = await raceSignal(database.reads.gate.toCarry(demand, mayLeave), signal)
   if (typeof permit === 'string') throw refusalOf(read, permit)
   if (!permit.requiresPosition) return await run(request, permit)
   const [own, after] = [request.after, permit.position]

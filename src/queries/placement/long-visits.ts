@@ -1,12 +1,11 @@
 /**
  * Moves long or large reads from a PostgreSQL replica to the primary, if the replica may cancel
  * them for a recovery conflict. The result is buffered, so that the move happens before the client
- * has received a row. The read is then rerouted as if the replica were behind.
+ * has received a row.
  */
 import { crc32 } from 'node:zlib'
-import type { Clock } from '../../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'
-import { cancelledError } from '../../engines/engine-errors.ts'
 import {
   LONG_READ_BYTES,
   LONG_READ_MS,
@@ -43,23 +42,17 @@ export class LongVisits {
 
   /**
    * Runs a read at a replica and buffers its whole result. Returns null if the read takes too long,
-   * is too large, or is already known to be long. `controller` is used to cancel `run`.
+   * is too large, or is already known to be long. The caller must then stop `run`.
    */
   async ifShort(
     { database }: Visit,
     read: Read,
-    controller: AbortController,
     run: () => Promise<QueryResponse>,
   ): Promise<QueryResponse | null> {
     const [{ sql }, records] = [read, this.#known.get(database)]
     if (records?.wasLong(sql) === true && records.isLong(sql, valuesOf(read))) return null
-    const overdue = Promise.withResolvers<null>()
-    const timer = this.#clock.setTimer(LONG_READ_MS, () => overdue.resolve(null))
-    const whole = await Promise.race([run().then(readWhole), overdue.promise]).finally(() =>
-      timer.cancel(),
-    )
-    if (whole !== null) return whole
-    controller.abort(cancelledError())
+    const whole = await waitAtMost(this.#clock, LONG_READ_MS, run().then(readWhole))
+    if (whole) return whole
     if (!this.#known.has(database)) this.#known.set(database, new ShapeRecords(this.#clock))
     this.#known.get(database)?.handleLong(sql, valuesOf(read))
     return null

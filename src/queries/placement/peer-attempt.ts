@@ -1,12 +1,15 @@
 /** Sends a query to one peer, waits for its first batch, and reports the outcome and timing. */
 import type { QueryOutcome } from '../routing/core/feedback/feedback.ts'
-import { MeshError } from '../../base/errors.ts'
+import { MeshError, toMeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { mayCommit } from '../../query-protocol/write-outcome.ts'
 import { toRequest } from '../../client/request.ts'
+import { kindOfCode } from './outcomes.ts'
+
+const BREAKS: ReadonlySet<string> = new Set(['ERR_QUERY_TIMEOUT', 'ERR_PROTOCOL', 'ERR_INTERNAL'])
 
 export interface AttemptEnd {
   readonly database: string
@@ -152,26 +155,9 @@ export async function askPeer(
  * it is the client's fault and not the peer's.
  */
 function outcomeOf(reason: unknown): QueryOutcome {
-  if (!(reason instanceof MeshError)) return 'broken'
-  switch (reason.code) {
-    case 'ERR_QUERY_CANCELLED':
-      return 'cancelled'
-    case 'ERR_PEER_UNREACHABLE':
-    case 'ERR_QUERY_BROKEN':
-    case 'ERR_QUERY_TIMEOUT':
-    case 'ERR_PROTOCOL':
-    case 'ERR_INTERNAL':
-      return 'broken'
-    case 'ERR_OVERLOADED':
-    case 'ERR_DRAINING':
-    case 'ERR_NOT_SERVING':
-    case 'ERR_NOT_PRIMARY':
-    case 'ERR_TOO_STALE':
-    case 'ERR_HOP_LIMIT':
-    case 'ERR_QUORUM_LOST':
-    case 'ERR_FORBIDDEN':
-      return 'refused'
-    default:
-      return 'answered'
-  }
+  const { code } = toMeshError(reason)
+  if (code === 'ERR_QUERY_CANCELLED') return 'cancelled'
+  const kind = kindOfCode(code)
+  if (kind === 'unreachable' || BREAKS.has(code)) return 'broken'
+  return kind === 'failed' ? 'answered' : 'refused'
 }

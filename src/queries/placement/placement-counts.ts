@@ -2,33 +2,32 @@
 import type { RouteReport } from '../../query-protocol/wire/types.ts'
 import { isStatement, type Routable } from './routable.ts'
 
-export interface PlacementCounters {
-  /** Number of routing decisions for queries from this node's own clients, as opposed to peers. */
-  ofClients: number
-  local: number
-  forwarded: number
-  localOverloaded: number
-  refused: number
-  /**
-   * Number of queries for which only ejected peers were left. `allOverloaded` is the same for
-   * overloaded peers.
-   */
-  allEjected: number
-  allOverloaded: number
-}
-
 export class PlacementCounts {
-  readonly counters: PlacementCounters = {
+  readonly counters = {
+    /** Routing decisions for queries from this node's own clients, as opposed to peers. */
     ofClients: 0,
     local: 0,
     forwarded: 0,
     localOverloaded: 0,
     refused: 0,
+    /** Queries for which only ejected peers were left. */
     allEjected: 0,
     allOverloaded: 0,
+    failovers: 0,
+    /** Reads that failed over because their peer hung. */
+    silences: 0,
+    retryBudgetExhausted: 0,
+    hedges: 0,
+    /** Hedged reads for which the second peer answered first. */
+    hedgesWon: 0,
+    hedgesThrottled: 0,
+    /** Attempts that were sent through a relay node. */
+    twoHop: 0,
+    /** Attempts at a copy that lacked commits which the query had to see. */
+    copiesBehind: 0,
   }
 
-  count(request: Routable, counter: keyof PlacementCounters): void {
+  count(request: Routable, counter: keyof PlacementCounts['counters']): void {
     if (isStatement(request)) this.counters[counter]++
   }
 

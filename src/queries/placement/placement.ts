@@ -1,55 +1,48 @@
 /**
  * Routes ("places") queries, transactions and PostgreSQL sessions. All three reach a copy through
- * dispatch.ts. This class supplies what each of them does at the copy, and the consistency checks.
+ * attempts.ts. This class supplies what each of them does at the copy, and the consistency checks.
  */
 import { anySignal } from '../../base/any-signal.ts'
+import { background } from '../../base/background.ts'
 import { MeshError } from '../../base/errors.ts'
 import { permitAtPrimary, permitIfForwarded } from '../../databases/copies/exemptions.ts'
 import { assertPermit, type Permit } from '../../databases/copies/gate.ts'
-import type { Database } from '../../databases/database.ts'
+import { cancelledError } from '../../engines/engine-errors.ts'
+import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { mayCommit } from '../../query-protocol/write-outcome.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
-import { namesLevel, NO_HINTS, type RouteHints } from '../../sql/hints.ts'
+import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
 import { forPeer } from '../routing/forwarded-hints.ts'
 import { Claim } from '../routing/read-balance.ts'
 import { Router } from '../routing/router.ts'
-import { atPrimary, checkPrimary, inOrder, withPermit, type Reader } from './consistent-reads.ts'
+import type { Attempt, Errand } from './attempt.ts'
+import { Attempts } from './attempts.ts'
+import { atPrimary, checkPrimary, withPermit } from './consistent-reads.ts'
 import { Dispatch } from './dispatch.ts'
 import { sendRecorded } from './forwarded-writes.ts'
 import { limitsReads, LongVisits } from './long-visits.ts'
 import { connectionFor, OpenSessions, questionOf } from './open-sessions.ts'
 import { behindError, isAfterWrite, OwnWrites } from './own-writes.ts'
 import { askPeer } from './peer-attempt.ts'
-import { onlyTry, runRescued, withDepartures, withFirstBatch, type Try } from './rescued-run.ts'
-import { Rescues } from './rescues.ts'
+import type { Rescues } from './rescues.ts'
 import { isStatement, type Routable } from './routable.ts'
 import { withTarget } from './sessions.ts'
-import { abortIfSilent, dropIfSilent, mayLeaveReplica } from './silent-visits.ts'
-import type {
-  Connected,
-  ConnectRequest,
-  Errand,
-  PlacedRequest,
-  PlacementDeps,
-  Visit,
-} from './types.ts'
+import type { Connected, ConnectRequest, PlacedRequest, PlacementDeps, Visit } from './types.ts'
 import type { WriterWishes } from './writer-choice.ts'
 
 const ANY_WRITER: WriterWishes = { home: null, isSession: true, coordinator: null }
 
 type Run = (request: QueryRequest) => Promise<QueryResponse>
 
-/** The cost estimate and timing that are tracked while one read is routed and run. */
+/** The cost estimate and timing of a read of one of this node's clients. */
 interface PlacedRead {
-  readonly costMs?: number | undefined
-  readonly claim?: Claim
+  readonly costMs: number | undefined
+  readonly claim: Claim
   /** When the request was sent to its copy, after any wait for the primary's log position. */
   sentMs: number
-  /**
-   * True if the read proved too long for a replica. Defined only for reads of this node's clients.
-   */
-  isLong?: boolean
+  /** True if the read proved too long for a replica. */
+  isLong: boolean
 }
 
 export class Placement {
@@ -59,157 +52,141 @@ export class Placement {
   readonly router: Router
   readonly dispatch: Dispatch
   readonly openSessions: OpenSessions
-  /**
-   * Moves stalled or failed reads to a different copy; null if read times are not being recorded.
-   */
   readonly rescues: Rescues | null
 
   constructor(deps: PlacementDeps) {
     this.#deps = deps
-    this.#ownWrites = new OwnWrites(deps)
+    this.#ownWrites = new OwnWrites(deps.sessions)
     this.#long = new LongVisits(deps.clock)
     this.router = new Router(deps)
     this.dispatch = new Dispatch(deps, this.router)
     this.openSessions = new OpenSessions(deps, this.router)
-    const { readTimes } = deps
-    this.rescues = readTimes ? new Rescues({ ...deps, readTimes }, this.router) : null
+    this.rescues = this.dispatch.rescues
   }
 
-  get counters(): Readonly<Dispatch['counters'] & OwnWrites['counters']> {
-    return { ...this.dispatch.counters, ...this.#ownWrites.counters }
+  get counters(): Readonly<Dispatch['counts']['counters'] & OwnWrites['counters']> {
+    return { ...this.dispatch.counts.counters, ...this.#ownWrites.counters }
   }
 
   /**
    * Routes and runs a query or a BEGIN, on a copy that has the session's last write.
    * @throws MeshError if no copy takes the request, or the error of the node that ran it
    */
-  place(placed: PlacedRequest): Promise<QueryResponse> {
-    const { request, signal, hints, tables } = placed
-    const owner = this.#deps.databases.get(request.database)
-    const isEntry = request.visited.length === 0
-    const mayRead = request.access !== 'write' && isStatement(request) && !owner.local?.isPrivate
-    const run = (attempt: Try): Promise<QueryResponse> =>
-      mayRead && isEntry
-        ? this.#placeRead(placed, attempt)
-        : this.#place(placed, { sentMs: 0 }, attempt)
-    // Decide whether the read may be abandoned at its copy. A client's read needs a second copy to
-    // go to. A peer's read is refused if the local engine stalls, and that peer then retries
-    // elsewhere.
-    const mayLeave = isEntry
-      ? owner.hasOtherCopies && owner.cluster === null
-      : !request.lastResort && owner.local?.engine.stall !== undefined
-    if (this.rescues === null || !mayRead || request.access !== 'read' || !mayLeave)
-      return run(onlyTry(signal))
-    return runRescued(this.rescues, this.#deps.clock, {
-      ...{ owner, signal, texts: () => [request.sql] },
-      question: () =>
-        isEntry ? { request, hints: this.#withSession(request, hints, tables), tables } : null,
-      run: isEntry ? run : async (attempt) => await withFirstBatch(await run(attempt), attempt),
-      drop: ({ batches }) => batches[Symbol.asyncIterator]().return?.(),
-    })
-  }
-
-  /**
-   * Routes and runs a read from one of this node's clients, and records its duration for routing.
-   */
-  async #placeRead(placed: PlacedRequest, attempt: Try): Promise<QueryResponse> {
-    const { balance, readTimes, readShares, databases, clock } = this.#deps
-    const { database, access, sql, isOfNode } = placed.request
-    const costMs = readTimes?.costMsOf(database, () => [sql])
+  async place(placed: PlacedRequest): Promise<QueryResponse> {
+    const { readTimes, databases, clock } = this.#deps
+    const { request } = placed
+    const { database, access, sql, visited } = request
+    // The node that the client asked tracks its session.
+    const session = visited.length === 0 ? placed.hints.session : null
+    const mayRead = access !== 'write' && isStatement(request) && visited.length === 0
     const startedMs = clock.nowMs()
-    const read = { costMs, claim: new Claim(), sentMs: startedMs, isLong: false }
+    const read =
+      mayRead && databases.get(database).local?.isPrivate !== true
+        ? {
+            costMs: readTimes?.costMsOf(database, () => [sql]),
+            claim: new Claim(),
+            sentMs: startedMs,
+            isLong: false,
+          }
+        : null
+    const errand = this.#errandOf(placed, session, read)
+    const attempts = new Attempts(this.dispatch, errand, this.#ownWrites.covering(request, session))
     try {
-      const answer = await this.#place(placed, read, attempt)
-      const response = attempt.mayLeave ? await withFirstBatch(answer, attempt) : answer
-      if (response.route === null) return response
-      const { peerId } = response.route.executedBy
-      const durationMs = clock.nowMs() - read.sentMs
-      const running = Math.max(read.claim.runningAtStart, balance?.at(peerId).count ?? 1)
-      if (response.route.failedAttempts.length === 0)
-        readTimes?.handleEnd({ database, peerId, sql, isRead: true, durationMs, running })
-      // Do not count an unclassified statement as a read if it ran at the primary: it may have
-      // written.
-      if (access === 'read' || !databases.get(database).isPrimaryAt(peerId)) {
-        const stay = read.isLong ? 'long-read' : read.claim.stayAt(peerId)
-        if (isOfNode !== true) readShares?.count(database, peerId, stay)
-        placed.watch?.handleStay?.(stay)
-      }
-      const told = withDepartures(response, attempt.left, this.#deps.peerName)
-      return read.isLong
-        ? this.#long.atPrimary(databases.get(database), placed.request, read.sentMs, told)
-        : told
+      const response = this.#ownWrites.learning(await attempts.run(), database, session)
+      const isRead = read !== null && attempts.request.access !== 'write'
+      return isRead ? this.#handleRead(attempts, read, response) : response
     } finally {
-      read.claim.end(clock.nowMs() - startedMs)
+      read?.claim.end(clock.nowMs() - startedMs)
     }
   }
 
-  #place(
-    placed: PlacedRequest,
+  /** Records the duration and the place of a client's read. */
+  #handleRead(
+    { request, owner, left, errand }: Attempts<QueryRequest, QueryResponse>,
     read: PlacedRead,
-    { signal, left, at }: Try,
-  ): Promise<QueryResponse> {
-    const { databases, clock } = this.#deps
-    const { request, deadlineMs, tables, runHere, ask } = placed
-    const hints = this.#withSession(request, placed.hints, tables)
-    const errand: Errand<QueryRequest, QueryResponse> = {
+    response: QueryResponse,
+  ): QueryResponse {
+    const { balance, readTimes, readShares, clock } = this.#deps
+    const [{ database, access, sql, isOfNode }, { route }] = [request, response]
+    if (route === null) return response
+    const { peerId } = route.executedBy
+    const durationMs = clock.nowMs() - read.sentMs
+    const running = Math.max(read.claim.runningAtStart, balance?.at(peerId).count ?? 1)
+    if (route.failedAttempts.length <= left.length)
+      readTimes?.handleEnd({ database, peerId, sql, isRead: true, durationMs, running })
+    // An unclassified statement that ran at the primary may have written.
+    if (access === 'read' || !owner.isPrimaryAt(peerId)) {
+      const stay = read.isLong ? 'long-read' : read.claim.stayAt(peerId)
+      if (isOfNode !== true) readShares?.count(database, peerId, stay)
+      errand.watch?.handleStay?.(stay)
+    }
+    return read.isLong ? this.#long.atPrimary(owner, request, read.sentMs, response) : response
+  }
+
+  #errandOf(
+    placed: PlacedRequest,
+    session: string | null,
+    read: PlacedRead | null,
+  ): Errand<QueryRequest, QueryResponse> {
+    const { signal, tables, runHere, ask } = placed
+    const hints = this.#withSession(placed.request, placed.hints, tables)
+    const handleSent = (attempt: Attempt<QueryRequest, QueryResponse>): void => {
+      if (read !== null) read.sentMs = this.#deps.clock.nowMs()
+      attempt.handleSent()
+    }
+    return {
       signal,
-      deadlineMs,
+      deadlineMs: placed.deadlineMs,
       hints,
       tables,
       remote: placed.remote,
       watch: placed.watch,
       isHot: placed.isHot,
-      costMs: read.costMs,
-      claim: read.claim,
-      left,
-      here: (asked, visit, route) =>
-        this.#consistently(visit, asked, signal, (covered) => {
-          read.sentMs = clock.nowMs()
-          const start = (): Promise<QueryResponse> => {
-            if (!isAfterWrite(covered.after)) return runHere(covered, route, signal)
+      costMs: read?.costMs,
+      claim: read?.claim,
+      question: (request) => ({ request, hints, tables }),
+      drop: ({ batches }) => background(batches[Symbol.asyncIterator]().return?.()),
+      correct: async (request, error, mayHaveRun) =>
+        (request.visited.length === 0
+          ? this.#ownWrites.handleError(request, session, error)
+          : null) ??
+        (await placed.correct?.(request, error, mayHaveRun)) ??
+        null,
+      here: (asked, attempt) => {
+        const { visit, route, mayLeave } = attempt.terms
+        const run = (own: AbortSignal): Promise<QueryResponse> =>
+          this.#consistently(visit, asked, own, (covered) => {
+            handleSent(attempt)
+            if (!isAfterWrite(covered.after)) return runHere(covered, route, own)
             return visit.database
-              .untilLocalHas(covered.after, signal, isStatement(covered) ? covered : undefined)
-              .then((position) => runHere(covered, route, signal, position))
-          }
-          const run = (): Promise<QueryResponse> => at(visit.peerId, start)
-          if (!mayLeaveReplica(covered, visit)) return run()
-          // If the replica hangs, abandon a query. Do not abandon a BEGIN that has started, because
-          // two copies must never begin the same transaction.
-          return isStatement(covered)
-            ? dropIfSilent(visit, run, ({ batches }) => batches[Symbol.asyncIterator]().return?.())
-            : abortIfSilent(visit, new AbortController(), run)
-        }),
-      there: (given, visit, target, signals) => {
-        const isLimited = read.isLong !== undefined && !mayCommit(given) && limitsReads(visit)
+              .untilLocalHas(covered.after, own, isStatement(covered) ? covered : undefined)
+              .then((position) => runHere(covered, route, own, position))
+          })
+        return mayLeave ? untilFirstBatch(signal, attempt.controller, run) : run(signal)
+      },
+      there: async (given, attempt) => {
+        const { peerId, via, controller, terms } = attempt
+        const { visit } = terms
+        const isLimited = read !== null && !mayCommit(given) && limitsReads(visit)
         // Mark the statement as a read. The peer then refuses it if it writes, so a retry is safe.
         const asked: QueryRequest = isLimited ? { ...given, access: 'read' } : given
+        const send: Run = (sent) => askPeer(this.#deps, attempt, sent, { signal, controller })
         const visitCopy = (): Promise<QueryResponse> =>
           this.#consistently(visit, forPeer(asked, visit.hints), signal, (covered) => {
-            read.sentMs = clock.nowMs()
-            const send: Run = (sent) => askPeer(this.#deps, target, sent, signals)
-            const run = (): Promise<QueryResponse> =>
-              ask?.(target, covered, signals) ??
-              at(target.peerId, () => sendRecorded(visit.database, target.peerId, covered, send))
-            return mayLeaveReplica(covered, visit)
-              ? abortIfSilent(visit, signals.controller, run)
-              : run()
+            handleSent(attempt)
+            return (
+              ask?.({ peerId, via }, covered, controller) ??
+              sendRecorded(visit.database, peerId, covered, send)
+            )
           })
-        if (!isLimited) return visitCopy()
-        return this.#long.ifShort(visit, request, signals.controller, visitCopy).then((whole) => {
-          if (whole !== null) return whole
-          read.isLong = true
-          throw behindError(asked.database, target.peerId, visit.consistency)
-        })
+        if (!isLimited) return await visitCopy()
+        const whole = await this.#long.ifShort(visit, given, visitCopy)
+        if (whole !== null) return whole
+        read.isLong = true
+        attempt.turnAway('long')
+        throw cancelledError()
       },
     }
-    return this.#ownWrites.run({
-      request,
-      hints,
-      mayBeRefused: request.access !== 'write' && databases.get(request.database).isReplicated,
-      signal,
-      deadlineMs,
-      place: (covered, lacking) => this.dispatch.run(errand, covered, lacking),
-    })
   }
 
   /**
@@ -217,40 +194,40 @@ export class Placement {
    * see writes on that connection, so the caller must report them to the `Database` object.
    * @throws MeshError the same errors as `place`
    */
-  connect<Connection>(asked: ConnectRequest<Connection>): Promise<Connected<Connection>> {
-    const { signal, left, access } = asked
-    const owner = this.#deps.databases.get(asked.database)
-    const mayLeave = access === 'read' && owner.hasOtherCopies && owner.cluster === null
-    if (this.rescues === null || !mayLeave) return this.#connect(asked, onlyTry(signal, left))
-    return runRescued(this.rescues, this.#deps.clock, {
-      ...{ owner, signal, left, texts: () => [], question: () => questionOf(asked, access) },
-      run: (attempt) => this.#connect(asked, attempt).finally(attempt.release),
-      drop: ({ connection }) => asked.release?.(connection),
-    })
-  }
-
-  async #connect<Connection>(
-    asked: ConnectRequest<Connection>,
-    { signal, left, at }: Try,
-  ): Promise<Connected<Connection>> {
-    const { access, connectHere, connectAt } = asked
+  async connect<Connection>(asked: ConnectRequest<Connection>): Promise<Connected<Connection>> {
+    const { access, signal, connectHere, connectAt } = asked
     const request = connectionFor(asked)
     const { clock } = this.#deps
     const [claim, startedMs] = [new Claim('connecting'), clock.nowMs()]
     type Answer = Pick<Connected<Connection>, 'connection' | 'permit'> & {
       route: RouteReport | null
     }
-    const onceFresh = (
-      sent: Routable,
-      visit: Visit,
-      run: (covered: Routable, permit: Permit | null) => Promise<Answer>,
+    const connect = async (
+      { after = '' }: Routable,
+      attempt: Attempt<Routable, Answer>,
+      permit: Permit | null,
     ): Promise<Answer> => {
-      if (access === 'write') return run(sent, null)
-      const connect = (): Promise<Answer> => withPermit(visit, sent, signal, run)
-      return mayLeaveReplica(sent, visit)
-        ? dropIfSilent(visit, connect, ({ connection }) => asked.release?.(connection))
-        : connect()
+      const { peerId, isHere, controller, terms } = attempt
+      const own = isHere && !terms.mayLeave ? signal : anySignal([signal, controller.signal])
+      try {
+        if (!(await hasWrite(terms.visit, after, isHere, own)))
+          throw behindError(request.database, peerId, terms.visit.consistency)
+        own.throwIfAborted()
+        attempt.handleSent()
+        const connection = await (isHere ? connectHere(own) : connectAt(peerId, own))
+        return { connection, route: terms.route, permit }
+      } catch (error) {
+        // The reason for which this node has given the copy up is not the client's cancellation.
+        if (!signal.aborted) own.throwIfAborted()
+        throw error
+      }
     }
+    const visit = (sent: Routable, attempt: Attempt<Routable, Answer>): Promise<Answer> =>
+      access === 'write'
+        ? connect(sent, attempt, null)
+        : withPermit(attempt.terms.visit, sent, signal, (covered, permit) =>
+            connect(covered, attempt, permit),
+          )
     const errand: Errand<Routable, Answer> = {
       signal,
       costMs: asked.costMs,
@@ -262,57 +239,20 @@ export class Placement {
       remote: null,
       writers: asked.writers ?? ANY_WRITER,
       claim,
-      left,
+      left: asked.left,
       deadlineMs: startedMs + asked.timeoutMs,
-      here: (sent, visit, route) =>
-        onceFresh(sent, visit, async ({ after }, permit) => {
-          const { database, peerId, consistency } = visit
-          if (isAfterWrite(after) && !database.isPrimaryAt(peerId))
-            await database.untilLocalHas(after, signal).catch((error: unknown) => {
-              // Treat a lost write as "this copy is behind". The session then goes to the primary,
-              // and checks there whether a failover really lost its write.
-              const isLost = error instanceof MeshError && error.code === 'ERR_WRITE_LOST'
-              throw isLost ? behindError(database.name, peerId, consistency) : error
-            })
-          return { connection: await at(peerId, () => connectHere(signal)), route, permit }
-        }),
-      there: (sent, visit, { peerId }, { controller }) =>
-        onceFresh(sent, visit, async ({ after = '' }, permit) => {
-          if (!(await visit.database.reads.reaches(peerId, after)))
-            throw behindError(request.database, peerId, visit.consistency)
-          // If this attempt was aborted during the wait, throw the abort reason, which triggers
-          // failover.
-          controller.signal.throwIfAborted()
-          try {
-            const connection = await at(peerId, () =>
-              connectAt(peerId, anySignal([signal, controller.signal])),
-            )
-            return { connection, route: null, permit }
-          } catch (error) {
-            if (!signal.aborted) controller.signal.throwIfAborted()
-            throw error
-          }
-        }),
+      question: () => questionOf(asked, access),
+      drop: ({ connection }) => asked.release?.(connection),
+      here: visit,
+      there: visit,
     }
+    const attempts = new Attempts(this.dispatch, errand, request)
     try {
-      return await this.#ownWrites.onFreshCopy({
-        request,
-        hints: errand.hints,
-        signal,
-        deadlineMs: errand.deadlineMs,
-        place: async (covered, lacking) => {
-          const answer = await this.dispatch.run(errand, covered, lacking)
-          const route = answer.route as RouteReport
-          const stay = claim.stayAt(route.executedBy.peerId)
-          return {
-            ...answer,
-            route,
-            stay,
-            isShortage: claim.isShortage,
-            isDetour: lacking.size > 0,
-          }
-        },
-      })
+      const answer = await attempts.run()
+      const route = answer.route as RouteReport
+      const stay = claim.stayAt(route.executedBy.peerId)
+      const isDetour = attempts.lacking.size > 0
+      return { ...answer, route, stay, isShortage: claim.isShortage, isDetour }
     } finally {
       claim.end(clock.nowMs() - startedMs)
     }
@@ -329,20 +269,6 @@ export class Placement {
   handleWritten(database: string, session: string | null, peerId: string): void {
     this.dispatch.handleSessionWrite(database, session, peerId)
     this.#deps.databases.get(database).handleWritten()
-  }
-
-  /**
-   * Returns the record of what this client has read so far, used to warn if a later read sees older
-   * data. Returns null if the database does not track that.
-   */
-  readerOf(database: Database, { connection }: QueryRequest, hints: RouteHints): Reader | null {
-    if (!database.recordsReads) return null
-    const record =
-      hints.session === null
-        ? database.reads.recordOf(connection)
-        : this.#deps.sessions.recordOf(database.name, hints.session)
-    if (connection === undefined || hints.session !== null) database.reads.inherit(record)
-    return { record, isCompared: !namesLevel(hints) }
   }
 
   /**
@@ -374,11 +300,13 @@ export class Placement {
     const isUnchecked =
       hints.consistency === 'strong' && isHere && database.local?.engine.kind === 'duckdb'
     const isOrdered = !isForwarded || isUnchecked
-    const reader = isOrdered ? this.readerOf(database, request, hints) : null
+    const wantsLatest = isForwarded ? request.expectsPrimary === true : consistency === 'latest'
+    if (wantsLatest && isHere && database.local?.engine.mayBeReplaced === true)
+      return atPrimary(visit, request, signal, send)
     const run = (sent: QueryRequest, permit: Permit | null): Promise<QueryResponse> => {
       assertPermit(permit, peerId)
-      const isPlain = !isOrdered || (isHere && reader === null)
-      return isPlain ? send(sent) : inOrder(visit, reader, () => send(sent))
+      if (!isHere) database.handleReadAt(peerId)
+      return send(sent)
     }
     // Check the staleness limit only for the local copy or a directly connected server. A peer
     // checks its own copy, because it knows that copy's lag best.
@@ -395,5 +323,48 @@ export class Placement {
     if (isHere) return atPrimary(visit, request, signal, send)
     const strong = { ...request, hints: { ...request.hints, consistency: 'strong' } } as const
     return run(strong, permitAtPrimary(peerId, database.isSourceAt(peerId)))
+  }
+}
+
+/** Whether a copy has the last write of a PostgreSQL session, or gets it in a moment. */
+async function hasWrite(
+  { database, peerId }: Visit,
+  after: string,
+  isHere: boolean,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (!isHere) return await database.reads.reaches(peerId, after)
+  if (!isAfterWrite(after) || database.isPrimaryAt(peerId)) return true
+  try {
+    await database.untilLocalHas(after, signal)
+    return true
+  } catch (error) {
+    // The session goes to the primary, and checks there whether a failover has lost its write.
+    if (error instanceof MeshError && error.code === 'ERR_WRITE_LOST') return false
+    throw error
+  }
+}
+
+/**
+ * Runs a local read that `controller` can stop as well as `signal`. Waits for its first batch,
+ * because some engines start only when rows are requested.
+ */
+async function untilFirstBatch(
+  signal: AbortSignal,
+  controller: AbortController,
+  run: (signal: AbortSignal) => Promise<QueryResponse>,
+): Promise<QueryResponse> {
+  const abort = (): void => controller.abort(signal.reason)
+  const handleEnded = (): void => signal.removeEventListener('abort', abort)
+  if (signal.aborted) abort()
+  signal.addEventListener('abort', abort)
+  try {
+    const response = await run(controller.signal)
+    const batches = new PassedBatches(response.batches, { handleEnded })
+    await batches.prefetch()
+    return { ...response, batches }
+  } catch (error) {
+    handleEnded()
+    throw error
   }
 }

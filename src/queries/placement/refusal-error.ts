@@ -5,7 +5,7 @@ import type { QueryEngine } from '../../engines/engine.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { unsupportedError } from '../transactions/engine-transactions.ts'
 import { askWhyUnready } from './peer-attempt.ts'
-import type { PlacementDeps, Attempted } from './types.ts'
+import type { PlacementDeps, Route } from './types.ts'
 import { isStatement, type Routable } from './routable.ts'
 
 /** Refusal codes for which it is worth asking the unready copies why they are not ready. */
@@ -15,10 +15,11 @@ const blameCopies: ReadonlySet<string> = new Set([
   'ERR_NOT_SERVING',
 ])
 
+/** `isLast` is false if the refusal only leads to a wait for a primary. */
 export async function refusalError(
   deps: PlacementDeps,
   { code, explanation }: Extract<Decision, { kind: 'refuse' }>,
-  { request, hints: { localOnly }, isLast, among }: Attempted,
+  { request, hints: { localOnly }, isLast, among }: Route & { request: Routable; isLast: boolean },
 ): Promise<MeshError> {
   const unable = withoutTransactions(deps, request)
   if (unable !== null) return unsupportedError(unable)

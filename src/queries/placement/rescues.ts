@@ -1,23 +1,23 @@
 /**
- * Decides when to abandon a read at a copy that stalls or fails, and retry ("rescue") it at a
- * different copy. The same rules apply to library queries, to PostgreSQL clients' reads, and to
- * their waits for a connection. routing/core/record/read-record.ts says when a read is overdue.
+ * Finds the reads that are late at their copy, or fail by its fault, while another copy could
+ * answer them. The same rules apply to library queries, to PostgreSQL clients' reads, and to their
+ * waits for a connection. routing/core/record/read-record.ts says when a read is overdue.
  */
 import { guarded } from '../../base/background.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Database } from '../../databases/database.ts'
 import { isExhaustion, type CopyFault } from '../../engines/copy-faults.ts'
-import type { CodeMap } from '../../engines/postgres/statements/code-map.ts'
+import { outlineOf } from '../../sql/postgres-shape.ts'
 import { firstOf } from '../routing/core/plan-route.ts'
 import { timeBeside } from '../routing/core/record/pace-fit.ts'
 import { OVERDUE, type Departure, type ReadRecord } from '../routing/core/record/read-record.ts'
 import { stallAt } from '../routing/directory.ts'
-import { outlineOf, type ReadTimes } from '../routing/read-times.ts'
+import type { ReadTimes } from '../routing/read-times.ts'
 import type { RouteQuestion, Router, RouterDeps } from '../routing/router.ts'
+import { RUNS_MAX } from './core/next-step.ts'
 
 const INTERNAL_ERROR = 'XX000'
 const CHECK_MS = 100
-const DEPARTURES_MAX = 2
 /** Network round trips allowed for connecting to a copy. That time does not count as a stall. */
 const ROUND_TRIPS = 8
 
@@ -36,11 +36,6 @@ export interface WaitingRead {
    * reads.
    */
   texts(): readonly string[] | null
-  /**
-   * Returns what this node knows about the database's views and functions, to check for side
-   * effects.
-   */
-  codeMaps(): ReadonlyArray<CodeMap | null>
   /**
    * Returns the router's input for this read. Null for a read from a peer, which reroutes it
    * itself.
@@ -114,9 +109,9 @@ export class Rescues {
    * Records that a read was answered after it had abandoned other copies. Its duration here shows
    * whether those copies were at fault, or the read is slow everywhere.
    */
-  handleAnswered(read: WaitingRead, durationMs: number): void {
+  handleAnswered(read: WaitingRead, durationMs: number, left = read.left): void {
     const [record, nowMs] = [this.#recordOf(read), this.#deps.clock.nowMs()]
-    for (const departure of read.left)
+    for (const departure of left)
       if (departure.peerId !== read.peerId)
         record.handleRescue(nowMs, departure, durationMs, outlinesOf(read)?.[0])
   }
@@ -180,7 +175,7 @@ export class Rescues {
    */
   #otherCopy(read: WaitingRead, departure: Departure): { peerId: string; isWell: boolean } | null {
     const question = read.question()
-    if (question === null || mayEscape(read)) return null
+    if (question === null) return null
     const left = [...read.left, departure]
     const local = this.#deps.localView(read.owner.name)
     const [plan, peers] = this.#router.preview({ ...question, left }, local)
@@ -195,6 +190,20 @@ export class Rescues {
   #recordOf({ owner }: WaitingRead): ReadRecord {
     return this.#deps.readTimes.recordOf(owner)
   }
+
+  /** Records that a timeout has ended a read, so that later reads can avoid a stalled copy. */
+  handleTimedOut(
+    read: Pick<WaitingRead, 'owner' | 'peerId' | 'left' | 'texts'>,
+    durationMs: number,
+  ): void {
+    const { owner, peerId, left } = read
+    // Among different statements, it is not known which one has taken the time.
+    const [outline, other] = new Set(read.texts()?.map(outlineOf))
+    if (outline === undefined || other !== undefined || left.length > 0) return
+    const hereMs = durationMs - (owner.copyAt(peerId)?.roundTripMs ?? 0)
+    const { readTimes, clock } = this.#deps
+    readTimes.recordOf(owner).handleTimedOut(clock.nowMs(), peerId, outline, hereMs)
+  }
 }
 
 /**
@@ -207,15 +216,7 @@ export function faultAt(peerId: string, code: CopyFault, error: unknown): Depart
 }
 
 function mayLeave({ left, peerId }: WaitingRead): boolean {
-  return left.length < DEPARTURES_MAX && left.every((one) => one.peerId !== peerId)
-}
-
-/**
- * Whether the read may have side effects outside its transaction, such as through `dblink`. A retry
- * would repeat them.
- */
-function mayEscape(read: WaitingRead): boolean {
-  return read.codeMaps().some((map) => read.texts()?.some((sql) => map?.mayEscape(sql)))
+  return left.length + 1 < RUNS_MAX && left.every((one) => one.peerId !== peerId)
 }
 
 function outlinesOf(read: WaitingRead): string[] | null {

@@ -13,6 +13,7 @@ export type Routable = Pick<
   | 'explain'
   | 'after'
   | 'transaction'
+  | 'onBlocked'
 > &
   Partial<Pick<QueryRequest, 'sql' | 'parameters'>>
 

@@ -40,30 +40,17 @@ export interface SessionTarget {
   readonly forMs: number | null
 }
 
-/**
- * Maximum number of remembered sessions that wrote, and separately of sessions that only read. The
- * oldest is forgotten first.
- */
+/** Maximum number of remembered sessions that wrote. The oldest is forgotten first. */
 const SESSIONS_MAX = 10_000
 
 export class Sessions {
   readonly #deps: SessionsDeps
   readonly #writers = new RecentMap<string, ClientRecord>(SESSIONS_MAX)
-  /**
-   * Sessions that have only read. They have their own map, so they cannot evict a session that
-   * wrote.
-   */
-  readonly #readers = new RecentMap<string, ClientRecord>(SESSIONS_MAX)
   /** Names of the databases whose engines report log positions. */
   readonly #positioned = new Set<string>()
 
   constructor(deps: SessionsDeps) {
     this.#deps = deps
-  }
-
-  recordOf(database: string, session: string): ClientRecord {
-    const key = keyOf(database, session)
-    return this.#writers.get(key) ?? this.#renew(this.#readers, key)
   }
 
   /** Returns the node that a query's session or tables prefer, or null. Has no side effects. */
@@ -106,7 +93,7 @@ export class Sessions {
     const { affinity, clock } = this.#deps
     const nowMs = clock.nowMs()
     const key = keyOf(database, session)
-    if (access !== 'read') this.#renew(this.#writers, key).pending = { peerId, atMs: nowMs }
+    if (access !== 'read') this.#renew(key).pending = { peerId, atMs: nowMs }
     // Do not bind the session to a node that it read from only because of a recent write. Otherwise
     // every session that writes would stay on the primary.
     else if (this.#recentWrite(key) === null) affinity.bind(nowMs, key, peerId)
@@ -126,7 +113,7 @@ export class Sessions {
    */
   handlePosition(database: string, session: string, position: string): void {
     this.#positioned.add(database)
-    this.#renew(this.#writers, keyOf(database, session)).handlePosition(position)
+    this.#renew(keyOf(database, session)).handlePosition(position)
   }
 
   /** Records that a peer answered a read of these tables, and so probably has them in memory. */
@@ -159,9 +146,9 @@ export class Sessions {
       : peers.map((peer) => ({ ...peer, warmTables: warmth.get(peer.peerId) ?? 0 }))
   }
 
-  #renew(records: Map<string, ClientRecord>, key: string): ClientRecord {
-    const record = records.get(key) ?? this.#readers.get(key) ?? new ClientRecord()
-    records.set(key, record)
+  #renew(key: string): ClientRecord {
+    const record = this.#writers.get(key) ?? new ClientRecord()
+    this.#writers.set(key, record)
     return record
   }
 

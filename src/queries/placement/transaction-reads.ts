@@ -8,15 +8,7 @@ import { assertPermit, type Permit } from '../../databases/copies/gate.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { withoutComments } from '../../sql/statements.ts'
-import {
-  demandOf,
-  inOrder,
-  isWarned,
-  refusalOf,
-  warned,
-  type ReadAtCopy,
-  type Reader,
-} from './consistent-reads.ts'
+import { demandOf, refusalOf, type ReadAtCopy } from './consistent-reads.ts'
 import { ANSWER_MS } from './waits.ts'
 
 /** Matches statements that certainly take a snapshot, after which the isolation level is fixed. */
@@ -24,15 +16,13 @@ const TAKES_SNAPSHOT = /^\s*(?:SELECT|WITH|TABLE|VALUES)\b/i
 
 export class TransactionReads {
   readonly #read: ReadAtCopy
-  #wasWarned: boolean
   /**
    * Which statements take a new snapshot. `each`: every one. `next`: only the next query, whose
    * snapshot all later ones reuse. `none`: the snapshot is already fixed.
    */
   #snapshots: 'each' | 'next' | 'none'
 
-  constructor(read: ReadAtCopy, begun: Pick<QueryResponse, 'warnings'>) {
-    this.#wasWarned = isWarned(begun)
+  constructor(read: ReadAtCopy) {
     this.#read = read
     // A DuckDB transaction reads one snapshot throughout, which was checked when it began.
     this.#snapshots = read.database.engineKindAt(read.peerId) === 'duckdb' ? 'none' : 'each'
@@ -50,21 +40,15 @@ export class TransactionReads {
     return permit ?? this.#wait(timeoutMs - ANSWER_MS, signal)
   }
 
-  /**
-   * Runs a statement of the transaction. If the transaction's fixed snapshot got a warning about
-   * older data, every later statement repeats it, even after the copy has caught up.
-   */
   async run(
     { sql }: Pick<QueryRequest, 'sql'>,
     permit: Permit,
-    reader: Reader | null,
     run: () => Promise<QueryResponse>,
   ): Promise<QueryResponse> {
     assertPermit(permit, this.#read.peerId)
-    const response = await inOrder(this.#read, reader, run)
+    const response = await run()
     if (this.#snapshots !== 'none') this.#handleRun(sql)
-    this.#wasWarned = isWarned(response) || (this.#wasWarned && this.#snapshots === 'none')
-    return this.#wasWarned ? warned(response) : response
+    return response
   }
 
   /**

@@ -2,28 +2,35 @@
  * The types of the placement code, which carries out routing decisions: its dependencies and
  * requests.
  */
+import type { Plan } from '../routing/core/plan-route.ts'
 import type { MeshError } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
 import type { StreamRemote } from '../../base/streams/streams.ts'
 import type { Permit } from '../../databases/copies/gate.ts'
 import type { Access } from '../../engines/engine.ts'
 import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
+import type { SilentPeersDeps } from '../../query-protocol/client/silent-peers.ts'
 import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 import type { SharedReads } from '../cache/shared-reads.ts'
+import type { Hedging } from '../routing/core/hedging.ts'
+import type { RetryBudget } from '../routing/core/retry-budget.ts'
 import type { StayReason } from '../routing/core/stay-reasons.ts'
 import type { Claim } from '../routing/read-balance.ts'
 import type { ReadShares } from '../routing/read-shares.ts'
 import type { RouteQuestion, RouterDeps } from '../routing/router.ts'
 import type { ReadAtCopy } from './consistent-reads.ts'
-import type { AttemptSignals, ForwardingDeps, ForwardInput } from './forwarding.ts'
 import type { PeerAttemptDeps, PeerTarget } from './peer-attempt.ts'
-import type { Routable } from './routable.ts'
 import type { Sessions } from './sessions.ts'
 import type { Waits } from './waits.ts'
-import type { Narrowed, WriterChoice, WriterWishes } from './writer-choice.ts'
+import type { WriterWishes, Narrowed } from './writer-choice.ts'
 
-export interface PlacementDeps extends RouterDeps, ForwardingDeps, Omit<PeerAttemptDeps, 'self'> {
+export interface PlacementDeps extends RouterDeps, SilentPeersDeps, Omit<PeerAttemptDeps, 'self'> {
+  readonly peerName: (peerId: string) => string
+  readonly retryBudget: RetryBudget
+  readonly hedging: Hedging
+  readonly log?: Log
   /** The rules for what each peer may do. If absent, peers may do everything. */
   readonly permissions?: Pick<PeerPermissions, 'check' | 'isReadOnly'>
   /**
@@ -39,7 +46,7 @@ export interface PlacementDeps extends RouterDeps, ForwardingDeps, Omit<PeerAtte
   readonly sharedReads?: SharedReads
 }
 
-interface Terms extends Omit<RouteQuestion, 'request' | 'lacking' | 'among'> {
+export interface Terms extends Omit<RouteQuestion, 'request' | 'lacking' | 'among'> {
   readonly signal: AbortSignal
   readonly deadlineMs: number
   /**
@@ -64,7 +71,12 @@ export interface PlacedRequest extends Pick<
 > {
   readonly request: QueryRequest
   /** Overrides how the request is sent to a peer. Used for the BEGIN of a transaction. */
-  readonly ask?: ForwardInput<QueryRequest, QueryResponse>['ask']
+  readonly ask?: (
+    target: PeerTarget,
+    request: QueryRequest,
+    controller: AbortController,
+  ) => Promise<QueryResponse>
+  readonly correct?: Correction<QueryRequest>
   /**
    * Runs the request on the local copy. `position` is a new log position to report to the client.
    */
@@ -116,33 +128,15 @@ export type Answer = Pick<QueryResponse, 'route' | 'transport'>
 /** The copy chosen for a request, with the request's consistency level and routing hints. */
 export type Visit = ReadAtCopy & { readonly hints: RouteHints }
 
-/** A request's routing input and two callbacks: `here` runs it locally, and `there` at a peer. */
-export interface Errand<R, A> extends Terms {
-  readonly here: (request: R, visit: Visit, route: RouteReport) => Promise<A>
-  readonly there: (
-    request: R,
-    visit: Visit,
-    target: PeerTarget,
-    signals: AttemptSignals,
-  ) => Promise<A>
+export interface Route {
+  readonly plan: Plan
+  readonly hints: RouteHints
+  readonly among: Narrowed | undefined
+  /** The copies to try, in their order. */
+  readonly copies: readonly string[]
+  readonly hasNoBetter: boolean
+  readonly report: RouteReport
 }
 
-export type Round<R, A> = Attempted<R> & Errand<R, A>
-
-/** The state of one attempt to route a request. */
-export interface Attempted<R = Routable> extends Terms {
-  readonly request: R
-  /**
-   * The session name that the client gave; null if there is none, or if a peer sent the request.
-   */
-  readonly session: string | null
-  /** PeerIds of the copies that are known to lack commits which the request must see. */
-  readonly lacking: ReadonlySet<string>
-  /**
-   * True if a refusal of this attempt goes to the client. False if it only leads to a wait for a
-   * primary.
-   */
-  readonly isLast: boolean
-  /** The copies that may take the request, if the database has several writable servers. */
-  readonly among?: Narrowed & { readonly choice: WriterChoice }
-}
+/** Returns a changed request if the error shows that it was misjudged; otherwise null. */
+export type Correction<R> = (request: R, error: MeshError, mayHaveRun: boolean) => Promise<R | null>

@@ -9,7 +9,7 @@
  * DuckDB's parser runs in a child process. Asking it for each query would take longer than
  * forwarding the query, so results are cached.
  */
-import { LruMap } from '../../base/core/lru-map.ts'
+import { type Cache, createCache } from '../../base/core/cache.ts'
 import type { Access } from '../../engines/engine.ts'
 
 interface Classifier {
@@ -34,9 +34,9 @@ const CACHED_CHARACTERS_MAX = 8_192
 
 export class UnservedClassifier {
   readonly #deps: UnservedClassifierDeps
-  readonly #known: Readonly<Record<Dialect, LruMap<Access>>> = {
-    duckdb: new LruMap(STATEMENTS_MAX),
-    postgres: new LruMap(STATEMENTS_MAX),
+  readonly #known: Readonly<Record<Dialect, Cache<Access>>> = {
+    duckdb: createCache(STATEMENTS_MAX),
+    postgres: createCache(STATEMENTS_MAX),
   }
   readonly #classifiers = new Map<Dialect, Promise<Classifier>>()
 

@@ -11,8 +11,7 @@ import type { Database } from '../../databases/database.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { namesPlace, type RouteHints } from '../../sql/hints.ts'
 import type { LocalView, PeerView } from '../routing/core/types.ts'
-import { ExhaustedError } from './exhausted-error.ts'
-import { isStatement, type Routable } from './routable.ts'
+import type { Routable } from './routable.ts'
 
 /**
  * The node whose database server a session sticks to; `peerId` is null before its first request.
@@ -59,17 +58,7 @@ export interface Narrowed {
   readonly reason: string | null
 }
 
-/** Error codes that mean that a server is down, or no longer accepts writes. */
-const LOSSES: ReadonlySet<string> = new Set([
-  'ERR_DRAINING',
-  'ERR_NO_HEALTHY_PEER',
-  'ERR_NO_PRIMARY',
-  'ERR_NOT_PRIMARY',
-  'ERR_NOT_SERVING',
-  'ERR_QUERY_BROKEN',
-])
-
-/** Chooses among several writable servers for one request, and tracks that request's retries. */
+/** Chooses among several writable servers for one request. */
 export class WriterChoice {
   readonly #owner: Owner
   readonly #request: WriterRequest
@@ -78,8 +67,6 @@ export class WriterChoice {
   readonly #followsHome: boolean
   readonly #mayUseStandby: boolean
   #coordinator: WriterWishes['coordinator']
-  /** PeerId of the node that the current attempt was sent to. */
-  #tried: string | null = null
   #hasOthers = false
   #lost: string | null = null
 
@@ -141,34 +128,26 @@ export class WriterChoice {
   }
 
   /**
-   * Records the node that the request is sent to, and makes it the session's server. Call it again
-   * if a different node ends up answering.
+   * Makes the node that the request is sent to the session's server. Call it again if a different
+   * node ends up answering.
    */
   handlePlaced(peerId: string): void {
-    this.#tried = peerId
     if (this.#home !== null) this.#home.peerId = peerId
   }
 
-  /**
-   * Returns whether a failed request may be routed again. A write that may have run is never
-   * retried.
-   */
-  handleFailure(error: unknown): boolean {
-    const { access, visited } = this.#request
-    if (!(error instanceof MeshError) || visited.length > 0) return false
-    if (isForCoordinator(error) && this.#coordinator !== 'required') {
-      this.#coordinator = 'required'
-      return true
-    }
-    const isHarmless =
-      access === 'read' ||
-      !isStatement(this.#request) ||
-      error instanceof ExhaustedError ||
-      error.details['started'] === 'no'
-    const isLost = isHarmless && LOSSES.has(error.code) && this.#tried !== null
-    if (!isLost || this.#lost !== null || !this.#hasOthers || this.#hints.localOnly) return false
-    this.#lost = this.#tried
-    return this.#coordinator !== 'required'
+  /** A Citus worker has refused the statement. Returns whether that changes the choice. */
+  requireCoordinator(): boolean {
+    const isNews = this.#coordinator !== 'required'
+    this.#coordinator = 'required'
+    return isNews
+  }
+
+  /** A server is down, or takes no writes any more. Returns whether that changes the choice. */
+  handleGone(peerId: string): boolean {
+    const isBound = this.#hints.localOnly || this.#coordinator === 'required'
+    if (isBound || this.#lost !== null || !this.#hasOthers) return false
+    this.#lost = peerId
+    return true
   }
 
   #pinAmong(writers: readonly string[]): { peerId: string; reason: string } | null {

@@ -2,7 +2,7 @@
  * Holds the routing strategy of each database. Each database gets its own instance, so that state
  * such as a round-robin position is not shared.
  */
-import { LruMap } from '../../base/core/lru-map.ts'
+import { createCache } from '../../base/core/cache.ts'
 import { type StrategyFactory, StrategySet } from './core/strategies/registry.ts'
 import type { RoutingStrategy } from './core/strategies/strategy.ts'
 import type { Random } from '../../base/core/random.ts'
@@ -31,7 +31,7 @@ interface Choice {
 export class DatabaseStrategies {
   readonly #deps: DatabaseStrategiesDeps
   readonly #ofDatabase: Map<string, string>
-  readonly #choices = new LruMap<Choice>(DATABASES_MAX)
+  readonly #choices = createCache<Choice>(DATABASES_MAX)
   #standard: string
 
   /** @throws MeshError ERR_OPTION_INVALID for a strategy that does not exist */

@@ -65,7 +65,7 @@ const UNKNOWN_HOST = {
  * from the primary's. Returns undefined if it can take reads.
  */
 export function stallAt(owner: Database, peerId: string): Trouble | undefined {
-  const code = owner.reads.silence.isSilent(peerId) ? 'frozen' : owner.engineAt(peerId)?.stall?.()
+  const code = owner.reads.isFrozen(peerId) ? 'frozen' : owner.engineAt(peerId)?.stall?.()
   return code ? { code } : settingsTrouble(owner.kindAt(peerId).otherSettings)
 }
 
@@ -155,6 +155,8 @@ export class PeerDirectory {
   peerViews(database: string, needsNode = false): PeerView[] {
     const { databases, clock } = this.#deps
     const owner = databases.get(database)
+    // An empty source would fail the reads that the local follower can answer.
+    if (owner.local?.engine.failover?.isSourceEmptied?.() === true) return []
     const copies = owner.candidates()
     const nowMs = clock.nowMs()
     const listed = needsNode && copies.some(({ role }) => role === 'primary') ? [] : owner.listed

@@ -6,8 +6,7 @@ import { findHintComments } from '../../sql/hint-comments.ts'
 /**
  * Returns the request to send to a peer. Hints move from SQL comments into the request's `hints`
  * field. The label, consistency and price hints are removed, because this node has already applied
- * them and older nodes reject them. `strict` is kept except on writes: older nodes reject it too,
- * which correctly keeps strict reads away from them.
+ * them. `strict` is kept except on writes.
  */
 export function forPeer(request: QueryRequest, hints: RouteHints): QueryRequest {
   const { labels, consistency, strict, withinMs, cheapest } = hints

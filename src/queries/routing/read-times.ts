@@ -8,7 +8,7 @@ import type { Trouble } from '../../databases/copies/core/trouble.ts'
 import type { Database } from '../../databases/database.ts'
 import type { Databases } from '../../databases/databases.ts'
 import type { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'
-import { perShape, shapeOf } from '../../sql/postgres-shape.ts'
+import { outlineOf } from '../../sql/postgres-shape.ts'
 import type { RoutingOptions } from './core/options.ts'
 import { canRelieve } from './core/pressure.ts'
 import { isFarLonger } from './core/record/copy-health.ts'
@@ -18,8 +18,6 @@ import { SHORT_READ_MS } from './core/record/statement-times.ts'
 import type { Sign } from './core/record/suspicion.ts'
 import type { LocalView, PeerView } from './core/types.ts'
 
-const OUTLINE_CHARACTERS_MAX = 1_000
-const VALUES = /'[^']*'|\b\d[\d., ]*/g
 /**
  * At or above this CPU usage, a slow read may just be waiting for a core, so its copy is not
  * blamed.
@@ -221,17 +219,4 @@ export class ReadTimes {
     const shorter = reportsMs.filter((ms) => isFarLonger(suspect.serviceMs ?? 0, ms, options))
     return shorter.length > 0 && 2 * shorter.length >= reportsMs.length
   }
-}
-
-/**
- * Replaces the remaining literals in a normalised statement by `?`. The result is its outline.
- * Statements with the same outline share their timing statistics.
- */
-const outlineOfShape = perShape((text) =>
-  // Copy the slice through a Buffer. Otherwise V8 would keep the whole long text in memory.
-  Buffer.from(text.slice(-OUTLINE_CHARACTERS_MAX)).toString().replace(VALUES, '?'),
-)
-
-export function outlineOf(sql: string): string {
-  return outlineOfShape(shapeOf(sql))
 }

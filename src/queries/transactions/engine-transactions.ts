@@ -1,6 +1,7 @@
 /** Time limits for the begin and commit of an engine, and the errors of transactions. */
+import { withDeadline } from '../../base/time/with-deadline.ts'
+import { raceSignal } from 'race-signal'
 import { anySignal } from '../../base/any-signal.ts'
-import { unlessAborted } from '../../base/unless-aborted.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { EngineTransaction, QueryEngine } from '../../engines/engine.ts'
@@ -30,7 +31,8 @@ export async function beginWithin(
   })
   const beginning = begin(life)
   try {
-    return await unlessAborted(beginning, life)
+    // With `then()`, the signal's reason wins against the engine's own error for the abort.
+    return await raceSignal(beginning.then(), life)
   } catch (error) {
     beginning.then(
       (transaction) => transaction.rollback(),
@@ -44,20 +46,10 @@ export async function beginWithin(
 
 /** Commits with a timeout, so that an engine that never answers cannot hold a slot for ever. */
 export async function commitWithin(clock: Clock, transaction: EngineTransaction): Promise<void> {
-  const late = Promise.withResolvers<never>()
-  const timer = clock.setTimer(COMMIT_TIMEOUT_MS, () => {
-    late.reject(
-      new MeshError(
-        'ERR_QUERY_AMBIGUOUS',
-        `the engine did not answer the commit for ${COMMIT_TIMEOUT_MS} ms`,
-      ),
-    )
-  })
-  try {
-    await Promise.race([transaction.commit(), late.promise])
-  } finally {
-    timer.cancel()
-  }
+  const message = `the engine did not answer the commit for ${COMMIT_TIMEOUT_MS} ms`
+  const timeoutError = (): Error => new MeshError('ERR_QUERY_AMBIGUOUS', message)
+  const deadline = { clock, timeoutMs: COMMIT_TIMEOUT_MS, timeoutError }
+  await withDeadline(deadline, () => transaction.commit())
 }
 
 export function unsupportedError({ kind, database }: QueryEngine): MeshError {

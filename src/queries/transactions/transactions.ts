@@ -23,7 +23,6 @@ import type { QueryRequest, RouteReport, TransactionStep } from '../../query-pro
 import { TransactionTable, type TransactionOptions } from './core/transaction-table.ts'
 import { OpenTransactions, type OpenTransactionsDeps } from './open-transactions.ts'
 import { noSuchTransaction } from './engine-transactions.ts'
-import type { Reader } from '../placement/consistent-reads.ts'
 import { TransactionReads } from '../placement/transaction-reads.ts'
 import { askingPosition, recordCommit } from '../placement/forwarded-writes.ts'
 import { type PeerTarget, sendTo } from '../placement/peer-attempt.ts'
@@ -56,7 +55,6 @@ interface Pinned {
   readonly route: RouteReport | null
   /** Null for a transaction that may write, or that entered the mesh at another node. */
   readonly reads: TransactionReads | null
-  readonly reader: Reader | null
 }
 
 interface Context {
@@ -113,19 +111,15 @@ export class Transactions {
       throw lost?.owner === context.remote ? lost.loss : noSuchTransaction()
     }
     refuseHints(request.sql)
-    const { reads, reader, target } = pinned
+    const { reads } = pinned
     const asked = step === 'statement' ? (reads?.admit(request, context.signal) ?? null) : null
     const permit = asked instanceof Promise ? await asked : asked
     const owner = this.#deps.databases.get(request.database)
     const isAtWorker = step === 'statement' && pinned.target === null && owner.isWorker
     if (isAtWorker && (await owner.needsCoordinator(request.sql))) throw workerError(owner.name)
     const run = (): Promise<QueryResponse> => this.#handleStep(id, pinned, step, request, context)
-    if (reads !== null && permit !== null) return await reads.run(request, permit, reader, run)
+    if (reads !== null && permit !== null) return await reads.run(request, permit, run)
     const response = await run()
-    if (step === 'statement' && target !== null) owner.handleSeenAt(target.peerId)
-    // A commit covers what its transaction has read at the primary, but a rollback does not.
-    if (step === 'rollback' && reads === null && reader !== null && target !== null)
-      owner.reads.handleRead(reader.record, target.peerId)
     return step === 'commit'
       ? this.#deps.placement.learning(response, pinned.database, pinned.session)
       : response
@@ -192,7 +186,7 @@ export class Transactions {
       remote,
       signal,
       deadlineMs,
-      ask: async (peer, asked, { controller }) => {
+      ask: async (peer, asked, controller) => {
         const target = { ...peer, lost: new AbortController() }
         const own = anySignal([signal, controller.signal])
         const sent = askingPosition(databases.get(database), asked)
@@ -210,19 +204,14 @@ export class Transactions {
     const peerId = chosen.target?.peerId ?? self.peerId
     const reads =
       access === 'read' && request.visited.length === 0
-        ? new TransactionReads(
-            {
-              database: owner,
-              peerId,
-              consistency: owner.consistencyOf(hints),
-              maxStalenessMs: hints.maxStalenessMs,
-            },
-            response,
-          )
+        ? new TransactionReads({
+            database: owner,
+            peerId,
+            consistency: owner.consistencyOf(hints),
+            maxStalenessMs: hints.maxStalenessMs,
+          })
         : null
-    const reader =
-      request.visited.length === 0 ? this.#deps.placement.readerOf(owner, request, hints) : null
-    return this.#pin(id, { ...pinned, reads, reader, route: routeOfStep(response.route) }, response)
+    return this.#pin(id, { ...pinned, reads, route: routeOfStep(response.route) }, response)
   }
 
   /** @throws MeshError ERR_PROTOCOL, ERR_OVERLOADED */
@@ -256,24 +245,7 @@ export class Transactions {
     try {
       return await sendTo(this.#deps, target, request, anySignal([signal, lost.signal]))
     } catch (error) {
-      if (lost.signal.aborted) throw lost.signal.reason
-      if (
-        request.transaction?.scope === 'part' &&
-        error instanceof MeshError &&
-        error.code === 'ERR_PROTOCOL'
-      )
-        throw unknownPartError(this.#deps.peerName(target.peerId), error)
-      // A node of an older version takes the begin for a query with a statement it does not allow.
-      if (
-        error instanceof MeshError &&
-        error.code === 'ERR_SQL' &&
-        request.transaction?.scope === undefined
-      )
-        throw new MeshError('ERR_TRANSACTION_UNSUPPORTED', error.message, {
-          details: { started: 'no' },
-          cause: error,
-        })
-      throw error
+      throw lost.signal.aborted ? lost.signal.reason : error
     } finally {
       timer.cancel()
     }
@@ -345,12 +317,4 @@ function routeOfStep(route: RouteReport | null): RouteReport | null {
   if (route === null) return null
   const reason = 'The transaction began there'
   return { ...withoutPrice(route), reason, failedAttempts: [], candidates: [], decisionUs: 0 }
-}
-
-function unknownPartError(node: string, cause: MeshError): MeshError {
-  return new MeshError(
-    'ERR_TRANSACTION_UNSUPPORTED',
-    `${node} knows no transactions across databases: ${cause.message}`,
-    { nextStep: `Upgrade ${node}.`, details: { started: 'no', reason: 'part' }, cause },
-  )
 }

@@ -96,7 +96,6 @@ export class ClientConnection implements QueryConnection {
   #onHello: ((hello: Hello) => void) | null = null
   #onClosedEarly: ((error: Error) => void) | null = null
   #closed = false
-  reportsOutcomes = false
 
   constructor(deps: ClientConnectionDeps) {
     this.#deps = deps
@@ -326,7 +325,6 @@ export class ClientConnection implements QueryConnection {
   #ready(hello: Hello): void {
     const { clock, idleMs } = this.#deps
     if (hello.inFlightMax > 0) this.#inFlightMax = Math.min(this.#inFlightMax, hello.inFlightMax)
-    this.reportsOutcomes = hello.reportsOutcomes === true
     this.#requestBytesMax = hello.requestBytesMax ?? FRAME_BYTES_MAX
     // Detect idleness with a periodic check, which is cheaper than resetting a timer for every
     // query.
@@ -423,8 +421,7 @@ export class ClientConnection implements QueryConnection {
   }
 
   #handleFailure(failure: Failure): void {
-    if (failure.id !== 0)
-      return this.#queries.get(failure.id)?.handleFailure(decodeFailure(failure))
+    if (failure.id !== 0) return this.#queries.get(failure.id)?.fail(decodeFailure(failure))
     // A failure with id 0 means that the server is closing the stream, and has not started any
     // query that is still unanswered. Fail those, including any not yet sent. The next query opens
     // a new stream.

@@ -8,6 +8,7 @@
  * opened in the background, and takes all new queries once it is ready. Running queries and
  * transactions finish on the stream where they began.
  */
+import { raceSignal } from 'race-signal'
 import { systemClock } from '../../base/time/system-clock.ts'
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
 import { MeshError, notStarted, toMeshError } from '../../base/errors.ts'
@@ -19,7 +20,6 @@ import { ClientQuery } from './query.ts'
 import type { Compression } from '../compression.ts'
 import type { QueryResponse } from '../types.ts'
 import type { QueryRequest } from '../wire/types.ts'
-import { unlessAborted } from '../../base/unless-aborted.ts'
 
 export interface QueryConnectionsOptions
   extends Partial<ClientLimits>, Pick<ClientDeps, 'openDirect' | 'roundTripMs'> {
@@ -103,7 +103,7 @@ export class QueryConnections {
         { details: { started: 'no' }, cause: error },
       )
     })
-    await (signal === undefined ? opened : unlessAborted(opened, signal, cancelled))
+    await raceSignal(opened, signal, { translateError: cancelled })
   }
 
   /** Returns the size of the unanswered requests to a node. A ping may be queued behind them. */

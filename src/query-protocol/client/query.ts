@@ -13,7 +13,6 @@ import { guarded } from '../../base/background.ts'
 import { decodeWarnings } from '../wire/warnings.ts'
 import {
   amongRows,
-  isStop,
   isUnanswered,
   mayCommit,
   PendingWrite,
@@ -31,8 +30,6 @@ export interface QueryChannel {
 }
 
 export interface QueryConnection extends QueryChannel {
-  /** True if the server reports a write as cancelled or timed out only when it did not commit. */
-  readonly reportsOutcomes: boolean
   readonly transport: QueryResponse['transport']
   /** Whether the request was handed to the transport. If not, the server cannot have seen it. */
   isSent(query: ClientQuery): boolean
@@ -170,11 +167,6 @@ export class ClientQuery {
     this.#write = new PendingWrite(this.#clock, (error) => this.fail(error))
     this.#write.waitsAfter(reason)
     this.connection?.cancel(this)
-  }
-
-  handleFailure(error: MeshError): void {
-    const isInDoubt = this.connection?.reportsOutcomes !== true && isStop(error)
-    this.fail(isInDoubt && this.#mayCommit ? unknownOutcome(error) : error)
   }
 
   /** Handles the first frame of the response. Returns false if the frame violates the protocol. */

@@ -10,6 +10,8 @@ export interface ClientRights {
   readonly client: string
   /** The credential that proved the name; absent for a PostgreSQL client without a password. */
   readonly credential?: Credential
+  /** Set if the client runs as its own PostgreSQL role. */
+  readonly isRole?: true
   /** Name that the program gives itself, for the query log. */
   readonly application?: string
   readonly databases: Allowed

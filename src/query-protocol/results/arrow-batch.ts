@@ -1,8 +1,8 @@
 /**
- * A batch of rows as an Arrow IPC record-batch message (Arrow Columnar Format 1.5, "RecordBatch
- * message"), with an uncompressed body.
+ * Reads a batch of rows from an Arrow IPC record-batch message (Arrow Columnar Format 1.5,
+ * "RecordBatch message"), with an uncompressed body.
  */
-import { buildMessage, encapsulate, HEADER_RECORD_BATCH, openMessage } from './arrow-schema.ts'
+import { HEADER_RECORD_BATCH, openMessage } from './arrow-schema.ts'
 import {
   childLength,
   fixedWidthBytes,
@@ -11,60 +11,7 @@ import {
   type ColumnData,
   type ColumnField,
 } from './column-field.ts'
-import { FlatBuilder, garbled, readGuarded } from './flatbuffer.ts'
-
-const NO_BYTES = new Uint8Array(0)
-
-export function encodeArrowBatch(
-  fields: readonly ColumnField[],
-  columns: readonly ColumnData[],
-  rows: number,
-): Uint8Array {
-  const nodes: number[] = []
-  const bufferRanges: number[] = []
-  const parts: Uint8Array[] = []
-  let bodyBytes = 0
-  const addBuffer = (part: Uint8Array): void => {
-    bufferRanges.push(bodyBytes, part.length)
-    parts.push(part)
-    bodyBytes += (part.length + 7) & ~7
-  }
-  const visit = (field: ColumnField, column: ColumnData): void => {
-    const { layout } = field
-    const { length } = column
-    nodes.push(
-      length,
-      layout.kind === 'null' ? length : layout.kind === 'union' ? 0 : column.nullCount,
-    )
-    if (layout.kind !== 'null' && layout.kind !== 'union')
-      addBuffer(
-        column.validity === null ? NO_BYTES : column.validity.subarray(0, (length + 7) >> 3),
-      )
-    if (hasOffsets(layout)) {
-      const offsets = column.offsets as Int32Array
-      addBuffer(new Uint8Array(offsets.buffer, offsets.byteOffset, (length + 1) * 4))
-    }
-    const dataBytes = dataLength(field, column)
-    if (dataBytes !== null) addBuffer((column.data as Uint8Array).subarray(0, dataBytes))
-    for (let i = 0; i < field.children.length; i++)
-      visit(field.children[i] as ColumnField, column.children[i] as ColumnData)
-  }
-  for (let i = 0; i < fields.length; i++) visit(fields[i] as ColumnField, columns[i] as ColumnData)
-
-  const builder = new FlatBuilder()
-  const buffers = builder.int64PairVector(bufferRanges)
-  const nodeVector = builder.int64PairVector(nodes)
-  builder.startTable(5)
-  builder.putInt64(0, rows)
-  builder.putOffset(1, nodeVector)
-  builder.putOffset(2, buffers)
-  const metadata = buildMessage(builder, HEADER_RECORD_BATCH, builder.endTable(), bodyBytes)
-  const message = encapsulate(metadata, bodyBytes)
-  const body = message.length - bodyBytes
-  for (let i = 0; i < parts.length; i++)
-    message.set(parts[i] as Uint8Array, body + (bufferRanges[i * 2] as number))
-  return message
-}
+import { garbled, readGuarded } from './flatbuffer.ts'
 
 /** Size of the data buffer, or null when the layout has none. */
 export function dataLength(

@@ -1,7 +1,7 @@
 /**
- * The columns of a result as an Arrow IPC schema message (Arrow Columnar Format 1.5, "Schema
- * message"; Schema.fbs, Message.fbs). The metadata `reedbase:type` of each field holds the engine's
- * name of its type.
+ * Reads the columns of a result from an Arrow IPC schema message (Arrow Columnar Format 1.5,
+ * "Schema message"; Schema.fbs, Message.fbs). The metadata `reedbase:type` of each field holds the
+ * engine's name of its type.
  */
 import {
   childCount,
@@ -11,9 +11,9 @@ import {
   type Layout,
   TIME_UNITS,
 } from './column-field.ts'
-import { FlatBuilder, FlatTable, garbled, readGuarded } from './flatbuffer.ts'
+import { FlatTable, garbled, readGuarded } from './flatbuffer.ts'
 
-const TYPE_METADATA_KEY = 'reedbase:type'
+export const TYPE_METADATA_KEY = 'reedbase:type'
 
 const METADATA_V5 = 4
 const HEADER_SCHEMA = 1
@@ -36,37 +36,6 @@ const TYPE = {
   'fixed-list': 16,
   map: 17,
 } as const
-
-/**
- * Wraps metadata into a message: continuation marker, size, metadata padded to 8 bytes, room for
- * the body.
- */
-export function encapsulate(metadata: Uint8Array, bodyBytes: number): Uint8Array {
-  const padded = (metadata.length + 7) & ~7
-  const message = new Uint8Array(8 + padded + bodyBytes)
-  const view = new DataView(message.buffer)
-  view.setUint32(0, 0xffff_ffff, true)
-  view.setInt32(4, padded, true)
-  message.set(metadata, 8)
-  return message
-}
-
-/** End of an Arrow IPC stream. */
-export const END_OF_STREAM: Uint8Array = Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0)
-
-export function buildMessage(
-  builder: FlatBuilder,
-  headerType: number,
-  header: number,
-  bodyBytes: number,
-): Uint8Array {
-  builder.startTable(4)
-  builder.putInt64(3, bodyBytes)
-  builder.putOffset(2, header)
-  builder.putInt16(0, METADATA_V5)
-  builder.putInt8(1, headerType)
-  return builder.finish(builder.endTable())
-}
 
 /** Finds metadata and body of a message, and checks their lengths. */
 export function openMessage(
@@ -91,15 +60,6 @@ export function openMessage(
   })
 }
 
-export function encodeArrowSchema(fields: readonly ColumnField[]): Uint8Array {
-  const builder = new FlatBuilder()
-  const vector = builder.offsetVector(fields.map((field) => writeField(builder, field, true)))
-  builder.startTable(3)
-  builder.putOffset(1, vector)
-  builder.putInt16(0, 0)
-  return encapsulate(buildMessage(builder, HEADER_SCHEMA, builder.endTable(), 0), 0)
-}
-
 export function decodeArrowSchema(bytes: Uint8Array): ColumnField[] {
   const { header } = openMessage(bytes, HEADER_SCHEMA)
   return readGuarded(() => {
@@ -107,82 +67,6 @@ export function decodeArrowSchema(bytes: Uint8Array): ColumnField[] {
     const budget = { left: FIELDS_MAX }
     return header.tables(1).map((table) => readField(table, budget, 0))
   })
-}
-
-function writeField(
-  builder: FlatBuilder,
-  field: ColumnField,
-  nullable: boolean,
-  inMap = false,
-): number {
-  // Arrow readers require that the entries and keys of a map are not nullable.
-  const isMap = field.layout.kind === 'map'
-  const children = builder.offsetVector(
-    field.children.map((child, index) =>
-      writeField(builder, child, !isMap && !(inMap && index === 0), isMap),
-    ),
-  )
-  const key = builder.string(TYPE_METADATA_KEY)
-  const value = builder.string(field.sqlType)
-  builder.startTable(2)
-  builder.putOffset(0, key)
-  builder.putOffset(1, value)
-  const metadata = builder.offsetVector([builder.endTable()])
-  const name = builder.string(field.name)
-  const type = writeType(builder, field)
-  builder.startTable(7)
-  builder.putOffset(0, name)
-  builder.putOffset(3, type.table)
-  builder.putOffset(5, children)
-  builder.putOffset(6, metadata)
-  builder.putInt8(1, nullable ? 1 : 0)
-  builder.putInt8(2, type.id)
-  return builder.endTable()
-}
-
-function writeType(builder: FlatBuilder, field: ColumnField): { id: number; table: number } {
-  const layout = field.layout
-  const zone = layout.kind === 'timestamp' && layout.zoned ? builder.string('UTC') : 0
-  const typeIds =
-    layout.kind === 'union' ? builder.int32Vector(field.children.map((_, index) => index)) : 0
-  builder.startTable(3)
-  switch (layout.kind) {
-    case 'int':
-      builder.putInt32(0, layout.bits)
-      builder.putInt8(1, layout.signed ? 1 : 0)
-      break
-    case 'float':
-      builder.putInt16(0, layout.bits === 32 ? 1 : 2)
-      break
-    case 'decimal':
-      builder.putInt32(0, layout.precision)
-      builder.putInt32(1, layout.scale)
-      builder.putInt32(2, 128)
-      break
-    case 'date':
-      builder.putInt16(0, 0)
-      break
-    case 'time':
-      builder.putInt32(1, 64)
-      builder.putInt16(0, TIME_UNITS.indexOf(layout.unit))
-      break
-    case 'timestamp':
-      if (zone !== 0) builder.putOffset(1, zone)
-      builder.putInt16(0, TIME_UNITS.indexOf(layout.unit))
-      break
-    case 'fixed-list':
-      builder.putInt32(0, layout.size)
-      break
-    case 'map':
-      builder.putInt8(0, 0)
-      break
-    case 'union':
-      builder.putOffset(1, typeIds)
-      builder.putInt16(0, 0)
-      break
-    default:
-  }
-  return { id: TYPE[layout.kind], table: builder.endTable() }
 }
 
 function readField(table: FlatTable, budget: { left: number }, depth: number): ColumnField {

@@ -1,6 +1,5 @@
 /** Converts a result for a caller that cannot read the format which the engine has chosen. */
-import { encodeArrowBatch } from './arrow-batch.ts'
-import { encodeArrowSchema } from './arrow-schema.ts'
+import { encodeArrowBatch, encodeArrowSchema } from './arrow-writer.ts'
 import { encodeColumnsBatch, encodeColumnsHeader } from './columns-format.ts'
 import { decodeColumns, decodeFields } from './decoder.ts'
 import { type EngineBatch, type EngineResult, takesFormat } from './encoded-result.ts'

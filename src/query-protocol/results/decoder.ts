@@ -1,8 +1,9 @@
 /** Reads results in any format. */
 import { MeshError } from '../../base/errors.ts'
 import type { EngineBatch, ResultFormat } from './encoded-result.ts'
-import { decodeArrowBatch, encodeArrowBatch } from './arrow-batch.ts'
-import { decodeArrowSchema, encodeArrowSchema, END_OF_STREAM } from './arrow-schema.ts'
+import { decodeArrowBatch } from './arrow-batch.ts'
+import { encodeArrowBatch, encodeArrowSchema, END_OF_STREAM } from './arrow-writer.ts'
+import { decodeArrowSchema } from './arrow-schema.ts'
 import type { ColumnData, ColumnField } from './column-field.ts'
 import { createValueReader } from './column-values.ts'
 import { decodeColumnsBatch, decodeColumnsHeader } from './columns-format.ts'
@@ -50,8 +51,7 @@ export async function* toArrowStream(
       yield bytes
       continue
     }
-    const { rows, columns } = decodeColumns(format, fields, bytes)
-    yield encodeArrowBatch(fields, columns, rows)
+    yield encodeArrowBatch(fields, decodeColumns(format, fields, bytes).columns)
   }
   yield END_OF_STREAM
 }

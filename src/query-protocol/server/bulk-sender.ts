@@ -2,6 +2,7 @@
  * Sends one query's result batches on a bulk stream, as far as the client's flow-control credit
  * allows. If the client stops reading, the engine is paused too.
  */
+import { waitAtMost } from '../../base/time/clock.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { EngineBatch } from '../results/encoded-result.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
@@ -149,28 +150,22 @@ export class BulkSender {
    * Waits until credit arrives, the stream becomes writable, or the query is stopped or times out.
    */
   async #progress(): Promise<void> {
-    await new Promise<void>((resolve) => {
-      const timer = this.#context.clock.setTimer(this.#context.stallMs, () => {
-        this.#context.counters.stalled++
-        this.#error ??= new MeshError(
-          'ERR_QUERY_TIMEOUT',
-          `the consumer read nothing of the result for ${this.#context.stallMs} ms`,
-          {
-            nextStep: 'Read the result without long pauses, or ask for less.',
-            details: { reason: 'stalled' },
-          },
-        )
-        // If unsent data still blocks the stream, abort the stream, because no later query could
-        // use it.
-        if (this.#writer.isBlocked) this.#stream.abort(this.#error)
-        resolve()
-      })
-      this.#wake = () => {
-        timer.cancel()
-        resolve()
-      }
-    })
+    const { clock, stallMs, counters } = this.#context
+    const woken = new Promise((resolve) => (this.#wake = () => resolve(true)))
+    const isStalled = (await waitAtMost(clock, stallMs, woken)) === undefined
     this.#wake = null
+    if (!isStalled) return
+    counters.stalled++
+    this.#error ??= new MeshError(
+      'ERR_QUERY_TIMEOUT',
+      `the consumer read nothing of the result for ${stallMs} ms`,
+      {
+        nextStep: 'Read the result without long pauses, or ask for less.',
+        details: { reason: 'stalled' },
+      },
+    )
+    // No later query could use a stream that unsent data still blocks.
+    if (this.#writer.isBlocked) this.#stream.abort(this.#error)
   }
 
   #hold(frame: Uint8Array): void {

@@ -3,6 +3,7 @@
  * large or slow result, the server sends the first frame (the "head"), and the client then attaches
  * a bulk stream for the rest.
  */
+import { waitAtMost } from '../../base/time/clock.ts'
 import { MeshError, toMeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
 import type { StreamRemote } from '../../base/streams/streams.ts'
@@ -268,21 +269,12 @@ export class ServedQuery {
 
   async #sendBulk(batch: EngineBatch): Promise<void> {
     if (this.#bulk === null) {
-      await new Promise<void>((resolve, reject) => {
-        const timer = this.#context.clock.setTimer(this.#context.stallMs, () => {
-          this.#context.counters.stalled++
-          reject(
-            new MeshError(
-              'ERR_QUERY_TIMEOUT',
-              `no bulk stream was attached for ${this.#context.stallMs} ms`,
-            ),
-          )
-        })
-        this.#onAttached = () => {
-          timer.cancel()
-          resolve()
-        }
-      })
+      const { clock, stallMs, counters } = this.#context
+      const attached = new Promise((resolve) => (this.#onAttached = () => resolve(true)))
+      if ((await waitAtMost(clock, stallMs, attached)) === undefined) {
+        counters.stalled++
+        throw new MeshError('ERR_QUERY_TIMEOUT', `no bulk stream was attached for ${stallMs} ms`)
+      }
       this.#onAttached = null
     }
     if (this.#stopped !== null) throw this.#stopped

@@ -189,15 +189,8 @@ export class QueryServer {
     const { clock } = this.#context
     const endMs = clock.nowMs() + boundMs
     this.#draining = true
-    if (this.#inFlight > 0) {
-      await new Promise<void>((resolve) => {
-        const timer = clock.setTimer(boundMs, resolve)
-        this.#onIdle = () => {
-          timer.cancel()
-          resolve()
-        }
-      })
-    }
+    if (this.#inFlight > 0)
+      await waitAtMost(clock, boundMs, new Promise<void>((idle) => (this.#onIdle = idle)))
     const sessions = [...this.#sessions.values()]
     const reason = new MeshError(
       'ERR_DRAINING',

@@ -1,8 +1,8 @@
 /**
  * Decoders for the frames that every query needs: Request, Response and End. They make the same
- * objects as the generated decoders at a third of the cost. A new field of
- * query.proto needs a line in the switch of its message; test/unit/property/query-decoders.test.ts
- * fails without it.
+ * objects as the generated decoders, but faster (docs/DECISIONS.md). A new field of query.proto
+ * needs a line in the switch of its message; test/unit/property/query-decoders.test.ts fails
+ * without it.
  *
  * Like the generated decoders they identify a field by its number and ignore its wire type, so a
  * wrong type gives a wrong value, which the reader of the message validates. They return null for

@@ -1,6 +1,6 @@
 /**
- * Writes the nested messages of frames that every query needs. The generated encoders take several
- * times as long.
+ * Writes the nested messages of frames that every query needs. The generated encoders are slower
+ * (docs/DECISIONS.md).
  */
 import type { Candidate, End, Route, Value } from './generated/query.ts'
 import type { ProtobufWriter } from '../../base/protobuf/writer.ts'

@@ -53,7 +53,6 @@ const steps: ReadonlyArray<Omit<TransactionStep, 'id'>> = [
   { step: 'statement' },
   { step: 'commit' },
   { step: 'rollback' },
-  // These have numbers of their own, so that older nodes refuse them.
   { step: 'begin', scope: 'across' },
   { step: 'begin', scope: 'part' },
   { step: 'prepare' },

@@ -24,10 +24,13 @@ const verdicts: ReadonlyArray<CandidateExplanation['verdict']> = [
   'other-zone',
   'pinned-elsewhere',
   'slow',
+  'orphaned',
+  'other-labels',
+  'forbidden',
 ]
 
-/** Substitutes for newer verdicts: clients of version 0.2 refuse a report with an unknown one. */
-const releasedVerdicts: Partial<
+/** Nodes and clients of 0.9.0 refuse a report with one of the last three verdicts. */
+const verdictsOf0_9: Partial<
   Readonly<Record<CandidateExplanation['verdict'], CandidateExplanation['verdict']>>
 > = { orphaned: 'too-stale', 'other-labels': 'other-zone', forbidden: 'not-ready' }
 
@@ -58,7 +61,7 @@ export function encodeRoute({ decision, executedBy, latencyMs, ...route }: Route
         peerId,
         name,
         inFlight,
-        verdict: verdicts.indexOf(releasedVerdicts[verdict] ?? verdict),
+        verdict: verdicts.indexOf(verdictsOf0_9[verdict] ?? verdict),
         ...(latencyMs === null ? {} : { latencyMs }),
         ...(cpuPercent === null ? {} : { cpuPercent }),
         ...(memoryPercent === null ? {} : { memoryPercent }),

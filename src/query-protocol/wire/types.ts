@@ -45,7 +45,7 @@ export interface QueryRequest {
   readonly hints: Partial<RouteHints>
   /** Bit mask of the batch codecs that the requester supports. Absent or 0: none. */
   readonly compressions?: number | undefined
-  /** Bit mask of the result formats that the requester can decode. Absent: those of version 0.2. */
+  /** Bit mask of the result formats that the requester can decode. Absent: all but `postgres`. */
   readonly formats?: number | undefined
   readonly transaction?: TransactionStep | undefined
   /** W3C Trace Context of the caller's span. Absent if nothing is traced. */
@@ -57,23 +57,25 @@ export interface QueryRequest {
   readonly after?: string | undefined
   /**
    * Time zone in which the statement computes with points in time, such as `Europe/Berlin`. Absent:
-   * UTC. PostgreSQL servers and nodes of version 0.2 ignore it.
+   * UTC. PostgreSQL servers ignore it.
    */
   readonly timeZone?: string | undefined
   /** Makes `7 / 2` equal 3, as in PostgreSQL. Absent: the engine's default. */
   readonly dividesIntegers?: boolean | undefined
-  /** The client, or a node on the way, may only read. Nodes before version 0.4 ignore it. */
+  /** The client, or a node on the way, may only read. */
   readonly isReadOnly?: boolean | undefined
   /** The timeout is a default, which a pause of the database does not use up (../paused.ts). */
   readonly outwaitsPause?: boolean | undefined
-  /** Only the primary may answer this forwarded read. Nodes up to version 0.5 ignore it. */
+  /** Only the primary may answer this forwarded read. */
   readonly expectsPrimary?: boolean | undefined
-  /** The session's `lock_timeout`. Nodes up to version 0.5 ignore it. */
+  /** The session's `lock_timeout`. */
   readonly lockTimeoutMs?: number | undefined
-  /** The same object for all queries of one PostgreSQL client. It does not leave the node. */
-  readonly connection?: object
+  /** The node has translated it for a PostgreSQL client. This does not leave the node. */
+  readonly isTranslated?: true
   /** The node asks this for itself, so it is no read of a client. Peers get it as `isStep`. */
   readonly isOfNode?: true
+  /** The client has run this as its own PostgreSQL role. Only the log of slow queries sets it. */
+  readonly isOfRole?: boolean
   /** The statement of the PostgreSQL client that caused this query. It is logged, and never run. */
   readonly clientSql?: string | undefined
   /** The query only prepares or completes `clientSql`, so the log marks it as internal. */

@@ -107,7 +107,7 @@ function quorumReasons({ status: { quorum } }: StateFacts): HealthReason[] {
 
 function databaseReasons(
   {
-    status: { databases: own, listedServers = [] },
+    status: { databases: own, listedServers },
     databases,
   }: Pick<HealthFacts, 'status' | 'databases'>,
   database: string | null,

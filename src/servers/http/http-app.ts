@@ -18,6 +18,7 @@ import { Connections, PIPELINED_MAX } from './protection/connections.ts'
 import { Guard, SECURITY_HEADERS } from './protection/guard.ts'
 import type { Protection } from './protection/protection.ts'
 import { RequestSlots } from './protection/request-slots.ts'
+import { Sessions } from './protection/sessions.ts'
 import { TokenAttempts } from './protection/token-attempts.ts'
 import { ErrorResponses } from './responses/error-responses.ts'
 import { OpenResponses } from './responses/open-responses.ts'
@@ -52,7 +53,12 @@ export async function createHttpApp(deps: HttpDeps, protection: Protection): Pro
   const { requestsMax } = options.http
   const live = new LiveState(inspection, alerts)
   const feed = new EventFeed(inspection)
-  const guard = new Guard(protection, () => clock.wallMs())
+  const sessions = new Sessions({
+    peerId: inspection.peerId,
+    isSecure: protection.tls !== null,
+    clock,
+  })
+  const guard = new Guard(protection, sessions, deps.owner)
   const attempts = new TokenAttempts({ clock, log, observer })
   const slots = new RequestSlots(requestsMax, observer)
   const streams = new EventStreams({ feed, live, clock, log })
@@ -87,7 +93,7 @@ export async function createHttpApp(deps: HttpDeps, protection: Protection): Pro
     checkRequest(request, guard, methods)
   })
   methods.follow(app)
-  await addRoutes(app, { ...deps, guard, attempts, slots, live, streams })
+  await addRoutes(app, { ...deps, guard, sessions, attempts, slots, live, streams })
   await app.ready()
   feed
     .followAlerts(alerts, closing.signal)

@@ -9,8 +9,9 @@ import type { EventStreams } from './events/event-streams.ts'
 import type { LiveState } from './events/live-state.ts'
 import type { HttpObserver } from './http-observer.ts'
 import type { HttpInspection } from './inspection.ts'
-import type { Guard } from './protection/guard.ts'
+import type { Guard, Owner } from './protection/guard.ts'
 import type { RequestSlots } from './protection/request-slots.ts'
+import type { Sessions } from './protection/sessions.ts'
 import type { TokenAttempts } from './protection/token-attempts.ts'
 
 export interface HttpDeps {
@@ -23,12 +24,14 @@ export interface HttpDeps {
   /** Loads the dashboard at its first request. */
   readonly files: () => Promise<DashboardFiles>
   readonly observer: HttpObserver
+  readonly owner: Owner
   /** Null when the node traces nothing. */
   readonly tracing: Tracing | null
 }
 
 export interface HttpContext extends HttpDeps {
   readonly guard: Guard
+  readonly sessions: Sessions
   readonly attempts: TokenAttempts
   readonly slots: RequestSlots
   readonly live: LiveState

@@ -41,7 +41,7 @@ export async function startHttp(deps: HttpDeps, protection: Protection): Promise
       const hasToken = requiresToken(protection)
       log.info(
         { url, token: hasToken },
-        `Serving HTTP on ${url}${hasToken ? '' : ', open to every user of this host; set http.requireToken or http.tokenFile to require a token'}`,
+        `Serving HTTP on ${url}${hasToken ? '' : '; other Unix users need a token (rdb tokens:add)'}`,
       )
     },
   })

@@ -4,6 +4,7 @@ import type { TrafficSummary } from '../../mesh/latency/core/traffic.ts'
 import type { Distances } from '../../mesh/latency/distances.ts'
 import type { LatencyView } from '../../mesh/latency/views.ts'
 import type { LoadReading } from '../../mesh/load/core/types.ts'
+import type { TransportOptions } from '../../mesh/transport/options.ts'
 import type { ExplainRequest } from '../../query-protocol/types.ts'
 import type { NodesView } from '../../databases/views.ts'
 import type { ExplainView } from '../../queries/routing/views.ts'
@@ -16,7 +17,7 @@ import type { ServerInspection } from '../inspection.ts'
 export interface HttpInspection
   extends
     ServerInspection,
-    Configured<{ readonly http: HttpOptions }>,
+    Configured<{ readonly http: HttpOptions } & Pick<TransportOptions, 'advertise'>>,
     Pick<
       NodeInspection,
       | 'dataDir'

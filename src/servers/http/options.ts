@@ -11,12 +11,12 @@ export const HTTP_OPTION_SPECS = {
   'http.tokenFile': {
     form: path,
     default: null,
-    help: 'File with the bearer token that HTTP clients must send. Set it on hosts that you share: without it, every local user can query the node.',
+    help: 'File with the bearer token that HTTP clients must send. Without a token, only the Unix user of the node gets in.',
   },
   'http.requireToken': {
     form: onOff,
     default: false,
-    help: 'Refuse HTTP clients without a token, even while the node has no token. Health checks stay open. Set it when the mesh has users: they protect only the port of PostgreSQL clients.',
+    help: 'Ask the Unix user of the node for a token too, even while the node has none. Health checks stay open. Set it if that user runs a proxy or a tunnel for others.',
   },
   'http.tlsCert': {
     form: path,

@@ -4,7 +4,9 @@ import { Server } from 'node:net'
 import type { HostPort } from '../../base/options/values.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { AddressWatch, firstHost } from '../../mesh/transport/address-watch.ts'
+import { hostAddresses, reasonForIpv6 } from '../../mesh/transport/host-addresses.ts'
 import { followListenHost } from '../../mesh/transport/named-address.ts'
+import type { TransportOptions } from '../../mesh/transport/options.ts'
 import { type ListenDeps, listenForClients } from './listen.ts'
 
 interface FollowDeps extends ListenDeps {
@@ -13,19 +15,34 @@ interface FollowDeps extends ListenDeps {
   readonly node: {
     readonly dataDir: string
     readonly clock: Clock
+    readonly options: Pick<TransportOptions, 'advertise'>
     onClose(name: string, close: () => Promise<void>): void
   }
   /** Called with the first address and with each later one. */
   announce(address: HostPort): Promise<void>
 }
 
+/**
+ * Widens `0.0.0.0` to both IP versions if other hosts come by IPv6. A server beyond loopback
+ * demands TLS and a login at each of its addresses.
+ */
+function widened({ listen, serverName, node, log }: FollowDeps): FollowDeps['listen'] {
+  if (listen === 'auto' || listen.host !== '0.0.0.0') return listen
+  const reason = reasonForIpv6(node.options.advertise?.host, hostAddresses())
+  if (reason === null) return listen
+  log.info({ host: listen.host }, `${reason}, so ${serverName} listens on [::], not ${listen.host}`)
+  return { ...listen, host: '::' }
+}
+
 /** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE */
 export async function listenAndFollow(deps: FollowDeps): Promise<void> {
-  const { listen, flag, server, serverName, node, log, announce } = deps
+  const { flag, server, serverName, node, log, announce } = deps
+  const listen = widened(deps)
   const { dataDir, clock } = node
   const choose =
     listen === 'auto' ? null : await followListenHost(listen.host, { flag, dataDir, log })
-  if (listen === 'auto' || choose === null) return await announce(await listenForClients(deps))
+  if (listen === 'auto' || choose === null)
+    return await announce(await listenForClients({ ...deps, listen }))
   const first = { ...listen, host: await firstHost(listen.host, choose, log) }
   let bound = await listenForClients({ ...deps, listen: first })
   let isClosed = false

@@ -97,7 +97,7 @@ export class CancelRequests {
 
   async #findAt(peerId: string, database: string, processId: number): Promise<SignalTarget | null> {
     const ask: AskPeer = (...question) => this.#signalSlots.run(() => this.#deps.ask(...question))
-    const silence = `the node of session ${processId} does not answer, is older than 0.7, or takes no writes from this one`
+    const silence = `the node of session ${processId} does not answer, or takes no writes from this one`
     const { session } = await ask(peerId, { ask: 'session', database, processId })
     if (session === undefined) throw unreached(silence)
     if (session === null) return null

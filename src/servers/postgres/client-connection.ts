@@ -25,6 +25,7 @@ import type { RelayDeps } from '../../postgres-relay/inspection.ts'
 import { MESSAGE_HEAD_BYTES } from '../../postgres-protocol/wire/message-splitter.ts'
 import { type Clock } from '../../base/time/clock.ts'
 import { reportOfAbsence } from './login/database-check.ts'
+import type { RoleRechecks } from './login/role-rechecks.ts'
 import { reportsOf } from './login/reports.ts'
 
 /** Size limit of a message before the login, when the sender is not authenticated. */
@@ -54,6 +55,11 @@ const STOPPING: ReportFields = {
   H: 'Connect again, or to another node.',
 }
 const CANNOT_CONNECT_NOW = '57P03'
+const NO_SERVER: ReportFields = {
+  C: CANNOT_CONNECT_NOW,
+  M: 'no server of the database answers, so the node cannot tell whether the user is one of its roles',
+  H: 'Connect again later.',
+}
 export const SHUTTING_DOWN = {
   C: CANNOT_CONNECT_NOW,
   M: 'the node is shutting down',
@@ -71,9 +77,12 @@ export interface ConnectionDeps {
   readonly services: ClientServices
   readonly memory: MessageMemory
   readonly clock: Pick<Clock, 'nowMs'>
+  /** Whether the client runs as the node's Unix user. */
+  isOwnUser(): Promise<boolean>
   /** Returns why the session is refused; null if it is admitted. */
   admit(connection: ClientConnection, login: Login): ReportFields | null
   linksOf(database: string, role: RoleLogin): RoleLinks
+  readonly rechecks: Pick<RoleRechecks, 'add'>
   openSession(deps: Pick<RelayDeps, 'login' | 'role' | 'output' | 'processId'>): ClientSession
   /** Upgrades the socket to TLS. `isDirect` means that the client sent no SSLRequest. */
   secure(socket: Socket, isDirect: boolean): Promise<SecuredSocket>
@@ -109,6 +118,8 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   claimedLogin: Login | null = null
   /** The connections of the client's own role, once a server has accepted it. */
   #role: RoleLinks | undefined
+  /** Whether the client has proved to be the node's Unix user. */
+  isOwner = false
   #session: ClientSession | null = null
   #processId = 0
   #hasReceived = false
@@ -338,11 +349,18 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
         background(this.#deps.services.cancels.deliver(effect).finally(() => this.end()))
         break
       case 'logged-in':
+        this.isOwner = this.#machine?.isOwner === true
         this.#machine = null
         background(this.#begin(effect.login, effect.minor), this.#fail)
         break
       case 'find':
         background(this.#find(effect.database), this.#fail)
+        break
+      case 'identify':
+        background(this.#identify(), this.#fail)
+        break
+      case 'name':
+        background(this.#askName(effect), this.#fail)
         break
       case 'challenge':
       case 'proof':
@@ -412,6 +430,26 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.#performAll(effects)
   }
 
+  async #identify(): Promise<void> {
+    const machine = this.#suspendLogin()
+    const isOwner = await this.#deps.isOwnUser()
+    if (this.#isEnding) return
+    this.#resumeLogin(machine)
+    this.#performAll(machine.handleCaller(isOwner))
+  }
+
+  async #askName({ database, name }: Extract<LoginEffect, { kind: 'name' }>): Promise<void> {
+    const machine = this.#suspendLogin()
+    const { signal } = this.#loginWaits as AbortController
+    const { services } = this.#deps
+    const refusal = this.#absence ?? (await services.checkServed(database, signal))
+    const isOther = refusal === null ? await services.isOtherRole(database, name) : null
+    if (isOther === null) return this.#refuse('refused', refusal ?? NO_SERVER)
+    if (this.#isEnding) return
+    this.#resumeLogin(machine)
+    this.#performAll(machine.handleName(isOther))
+  }
+
   /** Runs a step of a role's SCRAM login. The client is not read meanwhile. */
   async #askScram(effect: Extract<LoginEffect, { kind: 'challenge' | 'proof' }>): Promise<void> {
     const machine = this.#suspendLogin()
@@ -431,7 +469,11 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   async #verify(database: string, role: RoleLogin): Promise<void> {
     const machine = this.#suspendLogin()
     const { signal } = this.#loginWaits as AbortController
-    const links = this.#deps.linksOf(database, role)
+    const client = {
+      isOpen: () => !this.#isEnding,
+      handleTerminated: () => this.#deps.rechecks.add(database, role, this),
+    }
+    const links = this.#deps.linksOf(database, { ...role, client })
     let refusal = await this.#deps.services.checkServed(database, signal)
     try {
       if (refusal === null) await links.logIn(signal)
@@ -475,13 +517,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     try {
       const session = openSession({ login, role: this.#role, output: this, processId })
       this.#session = session
-      const [reported, warning] = await Promise.all([
-        session.begin(),
-        this.isRole ? null : services.roles.warningFor(login),
-      ])
-      const reply = new ServerMessages()
-      reply.raw(reportsOf(reported))
-      if (warning !== null) reply.notice(warning)
+      const reply = new ServerMessages().raw(reportsOf(await session.begin()))
       this.write(reply.backendKey(processId, key).readyForQuery('I').take())
       this.#messages.allow(MESSAGE_BYTES_MAX)
       this.setReading(true)

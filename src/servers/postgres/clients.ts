@@ -1,8 +1,10 @@
 /** The connected PostgreSQL clients of a node. This module loads at the first connection. */
-import { createHmac, randomBytes } from 'node:crypto'
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { Socket } from 'node:net'
+import { isOwnUser } from '../../base/callers/own-user.ts'
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
-import { isLoopback, sourceOf } from '../listening/client-address.ts'
+import { isLoopback } from '../../base/net/loopback.ts'
+import { sourceOf } from '../listening/client-address.ts'
 import { Guesses } from '../listening/guesses.ts'
 import type { TlsFiles } from '../listening/tls-files.ts'
 import { WarningDigest } from '../listening/warning-digest.ts'
@@ -15,7 +17,9 @@ import type { PostgresInspection } from './inspection.ts'
 import { ConnectionSlots } from './limits/connection-slots.ts'
 import { MessageMemory } from './limits/message-memory.ts'
 import { RoleLinks } from '../../postgres-relay/links/role-links.ts'
-import type { LoginRules } from './login/login-machine.ts'
+import type { LoginRules, LoginWay } from './login/login-machine.ts'
+import { RoleRechecks } from './login/role-rechecks.ts'
+import { createVerifier } from './login/scram.ts'
 import { databaseRefusal, rightsOf, type PostgresUsers } from './login/users.ts'
 import type { Login, ClientSession } from '../../postgres-protocol/session.ts'
 import type { EmulationDeps } from '../../postgres-emulation/inspection.ts'
@@ -30,6 +34,8 @@ const NONCE_BYTES = 18
 export interface ClientsDeps {
   readonly inspection: PostgresInspection
   readonly users: PostgresUsers
+  /** Null if the system recognizes the node's own user. */
+  readonly ownerSecret: string | null
   readonly observer: ConnectionMetrics
 }
 
@@ -40,6 +46,8 @@ export class Clients {
   readonly #slots: ConnectionSlots
   readonly #guesses: Guesses
   readonly #decoySecret: Uint8Array
+  readonly #ownerSecret: LoginRules['ownerSecret']
+  readonly #rechecks: RoleRechecks
   readonly #warnings: WarningDigest
   #unlogged: Partial<Record<CloseReason, number>> = {}
   #tls: TlsUpgrade | null = null
@@ -52,6 +60,8 @@ export class Clients {
     this.#slots = new ConnectionSlots({ max: options.postgres.connectionsMax, clock })
     this.#guesses = new Guesses(clock)
     this.#decoySecret = users.decoySecret ?? randomBytes(32)
+    this.#ownerSecret = deps.ownerSecret === null ? null : secretOf(deps.ownerSecret)
+    this.#rechecks = new RoleRechecks({ linksOf: this.#linksOf, clock })
     this.#warnings = new WarningDigest(clock, () => {
       const reasons = Object.entries(this.#unlogged).map(([reason, count]) => `${count} ${reason}`)
       log.warn(
@@ -62,6 +72,9 @@ export class Clients {
     })
     users.observe?.({ handleRightsChanged: (user) => this.#endSessionsOf(user) })
   }
+
+  readonly #linksOf: ConnectionDeps['linksOf'] = (database, role) =>
+    new RoleLinks({ targets: this.#deps.inspection.postgresServers, database, role })
 
   /** Sets the certificate for new connections; null turns TLS off. */
   useTls(files: TlsFiles | null): void {
@@ -83,9 +96,10 @@ export class Clients {
       rules: this.#rulesFor(source, tls !== null),
       memory: this.#memory,
       clock: inspection.clock,
+      isOwnUser: () => isOwnUser(socket),
       admit: (connection, login) => this.#admit(connection, login, source),
-      linksOf: (database, role) =>
-        new RoleLinks({ targets: inspection.postgresServers, database, role }),
+      linksOf: this.#linksOf,
+      rechecks: this.#rechecks,
       openSession: (deps) => {
         const rights = this.#rightsOf(deps.login, deps.role !== undefined)
         listed.isProved = rights.credential !== undefined
@@ -123,6 +137,9 @@ export class Clients {
 
   #admit(connection: ClientConnection, login: Login, source: string): ReportFields | null {
     if (this.#isDraining) return SHUTTING_DOWN
+    const isUser = !connection.isRole && !connection.isOwner
+    if (isUser && this.#deps.users.verifierOf(login.user) === null)
+      return { C: '28000', M: `user "${login.user}" was removed during the login` }
     const refusal = databaseRefusal(
       rightsOf(this.#deps.users, login.user, connection.isRole),
       login,
@@ -167,7 +184,7 @@ export class Clients {
         writes: true,
       }),
       // A role shares its statements with the user of its name, as it shares that user's limits.
-      ...(isRole ? { credential: 'user' } : {}),
+      ...(isRole ? { credential: 'user', isRole } : {}),
       ...(application === '' ? {} : { application }),
     }
   }
@@ -178,31 +195,51 @@ export class Clients {
         connection.stop({ C: '57P01', M: `the rights of user "${user}" have changed` })
   }
 
-  /** Returns the login rules. Once there are users, local clients need a password too. */
+  /** Once there are users, the node's own Unix user needs a password too. */
+  #wayOf(database: string, user: string, isLocal: boolean): LoginWay {
+    const { users, inspection } = this.#deps
+    const servers = inspection.postgresServers
+    if (servers.hasServerRoles(database)) return 'role'
+    // Roles reach a node from other hosts only where its operator has asked for that.
+    if (!isLocal) return 'user'
+    const hasRoles = servers.serves(database)
+    if (users.isEmpty) return hasRoles ? 'owner-or-role' : 'owner'
+    return hasRoles && users.verifierOf(user) === null ? 'role' : 'user'
+  }
+
   #rulesFor(source: string, offersTls: boolean): LoginRules {
     const { users, inspection } = this.#deps
     const isLocal = isLoopback(source)
     return {
       offersTls,
       needsTls: !isLocal,
-      verifierOf: isLocal && users.isEmpty ? null : (user) => users.verifierOf(user),
+      wayOf: (database, user) => this.#wayOf(database, user, isLocal),
+      verifierOf: (user) => users.verifierOf(user),
+      ownerSecret: this.#ownerSecret,
       // While a database has no node, nobody knows how its clients log in.
       mustFind: (database) =>
         inspection.postgresClients.lookup.covers(database) ||
         hasNoNode(inspection.postgresServers.ownerOf(database)),
-      roleLoginAt: (database) => {
-        if (!inspection.postgresServers.hasServerRoles(database)) return null
-        // A server that asks for no password trusts the node. That extends only to the clients
-        // whom the node beside it would admit without a password itself.
-        const isBeside = inspection.postgresServers.ownerOf(database).catalogEngine !== undefined
-        return isLocal && users.isEmpty && isBeside ? 'trust' : 'password'
-      },
+      // A server that asks for no password trusts the node beside it, and no other node.
+      passesTrust: (database) =>
+        isLocal &&
+        users.isEmpty &&
+        inspection.postgresServers.ownerOf(database).catalogEngine !== undefined,
       // Loopback is not throttled: a proxy there may stand for all clients, and one guesser would
       // lock out the others.
       waitMs: () => (isLocal ? null : this.#guesses.waitMs(source)),
       createNonce: () => randomBytes(NONCE_BYTES).toString('base64'),
       decoySaltOf: (user) => createHmac('sha256', this.#decoySecret).update(user).digest(),
     }
+  }
+}
+
+function secretOf(secret: string): LoginRules['ownerSecret'] {
+  const bytes = Buffer.from(secret)
+  return {
+    verifier: createVerifier(secret),
+    is: (text) =>
+      Buffer.byteLength(text) === bytes.length && timingSafeEqual(Buffer.from(text), bytes),
   }
 }
 

@@ -1,6 +1,7 @@
 /** The view of the running node that the PostgreSQL server and its sessions need. */
 import type { Configured } from '../../base/options/reload.ts'
 import type { ClientServices } from './open-client-services.ts'
+import type { TransportOptions } from '../../mesh/transport/options.ts'
 import type { NodeInspection } from '../../monitoring/inspection.ts'
 import type { EmulationInspection } from '../../postgres-emulation/inspection.ts'
 import type { RelayInspection } from '../../postgres-relay/inspection.ts'
@@ -8,7 +9,7 @@ import type { ServerInspection } from '../inspection.ts'
 import type { TlsOptions } from './protection.ts'
 import type { SteeredClient } from './steering/local-steering.ts'
 
-interface Options extends TlsOptions {
+interface Options extends TlsOptions, Pick<TransportOptions, 'advertise'> {
   /** The server only checks whether seeds or `join` are set: peers may then supply the users. */
   readonly seeds: readonly unknown[]
   readonly join: unknown

@@ -1,6 +1,7 @@
 /** The TCP port and the Unix socket at which PostgreSQL clients connect. */
 import { once } from 'node:events'
 import { createServer, type Server, type Socket } from 'node:net'
+import { canTellUsers, loadUnixOwners } from '../../base/callers/own-user.ts'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { MeshError } from '../../base/errors.ts'
 import { type HostPort, writeHostPort } from '../../base/options/values.ts'
@@ -97,6 +98,8 @@ export class Listeners {
 
   async #openSocket(folder: string): Promise<void> {
     const { log, options } = this.#inspection
+    // The first login must not wait for the native library.
+    if (await canTellUsers()) await loadUnixOwners()
     const server = this.#createServer(true)
     this.#unix = new UnixSocket(folder, this.#port, log)
     const { path } = this.#unix

@@ -9,8 +9,8 @@ import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import { PeerRequests } from '../../mesh/membership/peer-requests.ts'
 import { CancelRequests } from './cancel-requests.ts'
 import { checkServed, type DatabaseCheckDeps } from './login/database-check.ts'
+import { NamedRoles } from './login/named-roles.ts'
 import { challengeAt, checkProofAt } from './login/role-scram.ts'
-import { RoleWarnings } from './login/role-warnings.ts'
 import {
   CLIENT_REQUESTS,
   NO_ANSWER,
@@ -29,7 +29,9 @@ const COPIES_ASKED_MAX = 3
 const SCRAM_QUESTIONS_MAX = 4
 
 export interface ClientServicesDeps extends PlaneDeps {
+  readonly serverLinks: { readonly targets: { serves(database: string): boolean } }
   readonly options: { readonly seeds: readonly unknown[]; readonly join: unknown }
+  readonly pauses: { readonly gate: { has(database: string): boolean } }
   readonly membership: MembershipPlane
   readonly databases: Databases
   readonly discovery: Pick<Discovery, 'lookup'>
@@ -45,7 +47,8 @@ export interface ClientServices {
   readonly codeVersions: Pick<CodeVersions, 'at'>
   /** Looks for the database at its server, if an entry `*` decides whether it exists. */
   find(database: string, signal: AbortSignal): Promise<AbsentDatabase | null>
-  readonly roles: Pick<RoleWarnings, 'warningFor' | 'ignored'>
+  /** Whether the name is a PostgreSQL role other than the node's; null if no server says. */
+  isOtherRole(database: string, name: string): Promise<boolean | null>
   /** Returns why a login to the database is refused, or null. May wait for a node that restarts. */
   checkServed(database: string, signal: AbortSignal): Promise<ReportFields | null>
 }
@@ -64,7 +67,6 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
     try {
       return await requests.ask(peerId, question)
     } catch (error) {
-      // Members of version 0.2 do not know the protocol.
       log.debug(
         { peerId, ask: question.ask, err: error },
         'a peer did not answer for a PostgreSQL client',
@@ -77,11 +79,16 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
     return engine?.kind === 'postgres' ? await (engine as PostgresEngine).roleOf(name) : null
   }
   const roleOf = async (database: string, name: string): Promise<ServerRole | null> => {
-    let role = await localRoleOf(database, name)
-    const copies = databases
-      .get(database)
+    const owner = databases.get(database)
+    const copies = owner
       .candidates()
       .filter((copy) => copy.offer.engine === 'postgres' && copy.ready && isActive(copy))
+    const primary = copies.find(({ peerId }) => owner.isPrimaryAt(peerId))
+    let role = await localRoleOf(database, name)
+    // A replica may lack a new role.
+    const isCertain = role?.isOtherRole === true || role?.nodeRole === name
+    if (primary !== undefined && !isCertain && owner.catalogEngine?.role !== 'primary')
+      role = (await ask(primary.peerId, { ask: 'role', database, name })).role ?? role
     for (const { peerId } of copies.slice(0, COPIES_ASKED_MAX))
       role ??= (await ask(peerId, { ask: 'role', database, name })).role
     return role
@@ -101,8 +108,8 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
     const own = database.catalogEngine
     const copies = database
       .candidates()
-      .filter((copy) => copy.offer.hasServerRoles && copy.ready && isActive(copy))
-    const isHere = own?.isReady() === true && own.hasServerRoles === true
+      .filter((copy) => copy.offer.engine === 'postgres' && copy.ready && isActive(copy))
+    const isHere = own?.isReady() === true && own.kind === 'postgres'
     const primary = copies.find(({ peerId }) => database.isPrimaryAt(peerId))
     const copy = isHere ? (own.role === 'primary' ? undefined : primary) : (primary ?? copies[0])
     const askAt = async (peerId?: string): Promise<PeerAnswer> =>
@@ -151,13 +158,15 @@ export async function openClientServices(deps: ClientServicesDeps): Promise<Clie
       (options.seeds.length > 0 || options.join !== null) && !members.hasHeardOfMembers,
     clock,
   }
+  const roles = new NamedRoles({ roleOf, isPaused: (name) => deps.pauses.gate.has(name), clock })
   return {
     askScram,
     find: async (database) => (lookup.covers(database) ? await lookup.find(database) : null),
     codeVersions,
     lookup,
     cancels,
-    roles: new RoleWarnings({ roleOf, clock, log }),
+    isOtherRole: async (database, name) =>
+      deps.serverLinks.targets.serves(database) && (await roles.isOtherRole(database, name)),
     checkServed: (database, signal) => checkServed(check, database, signal),
   }
 }

@@ -19,7 +19,7 @@ export const POSTGRES_OPTION_SPECS = {
   'postgres.socketDir': {
     form: path,
     default: null,
-    help: "Folder for a Unix socket for PostgreSQL clients, who give it as their host. Whoever may enter the folder may connect. Set it for applications on the node's host; with postgres.listen off, it is their only way in.",
+    help: "Folder for a Unix socket for PostgreSQL clients, who give it as their host. Clients log in there as they do on loopback. Set it for applications on the node's host; with postgres.listen off, it is their only way in.",
   },
   'postgres.tlsCert': {
     form: path,

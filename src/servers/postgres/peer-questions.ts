@@ -101,5 +101,5 @@ function readChallenge(challenge: object): ScramChallenge {
   return typeof salt === 'string' && typeof iterations === 'number' ? { salt, iterations } : {}
 }
 
-/** Asks a peer. Never rejects: a peer that fails or is too old gives `NO_ANSWER`. */
+/** Asks a peer. Never rejects: a peer that fails gives `NO_ANSWER`. */
 export type AskPeer = (peerId: string, question: PeerQuestion) => Promise<PeerAnswer>

@@ -4,7 +4,7 @@ import { MeshError } from '../../base/errors.ts'
 import type { PreparedReload } from '../../base/options/reload.ts'
 import type { Log } from '../../base/log.ts'
 import type { HttpOptions } from '../http/options.ts'
-import { isLoopback } from '../listening/client-address.ts'
+import { isLoopback } from '../../base/net/loopback.ts'
 import { loadTls, type LoadedTls, type TlsPaths } from '../listening/tls-files.ts'
 import type { PostgresServerOptions } from './options.ts'
 

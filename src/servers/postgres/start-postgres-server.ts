@@ -6,7 +6,7 @@ import { background } from '../../base/background.ts'
 import { MeshError } from '../../base/errors.ts'
 import { waitAtMost } from '../../base/time/clock.ts'
 import type { PostgresInspection } from './inspection.ts'
-import { isLoopback } from '../listening/client-address.ts'
+import { isLoopback } from '../../base/net/loopback.ts'
 import type { LoadedTls } from '../listening/tls-files.ts'
 import type { Clients } from './clients.ts'
 import type { ConnectionMetrics } from './connection-metrics.ts'
@@ -19,6 +19,8 @@ export interface PostgresServerDeps {
   /** Certificate and key; null if connections are not encrypted. */
   readonly tls: LoadedTls | null
   readonly users: PostgresUsers
+  /** Null if the system recognizes the node's own user. */
+  readonly ownerSecret: string | null
   readonly observer: ConnectionMetrics
 }
 
@@ -30,6 +32,7 @@ export async function startPostgresServer({
   inspection,
   tls,
   users,
+  ownerSecret,
   observer,
 }: PostgresServerDeps): Promise<() => LoadedTls | null> {
   const { log } = inspection
@@ -41,7 +44,7 @@ export async function startPostgresServer({
     if (clients !== null) return clients
     const { Clients } = await import('./clients.ts')
     if (clients === null) {
-      clients = new Clients({ inspection, users, observer })
+      clients = new Clients({ inspection, users, ownerSecret, observer })
       clients.useTls(tlsInUse)
     }
     return clients

@@ -60,7 +60,7 @@ export class UnixSocket {
       })
     try {
       await this.#removeDeadHolder()
-      // As with PostgreSQL, the folder alone decides who may connect.
+      // As with PostgreSQL, whoever may enter the folder may connect, and must then log in.
       const path = join(this.#folder, this.#name)
       await once(server.listen({ path, readableAll: true, writableAll: true }), 'listening')
       await this.#leadTo(this.#name)
@@ -147,7 +147,7 @@ export class UnixSocket {
 
   /**
    * In a folder like /tmp, Linux lets only its owner follow a symbolic link, so there the name is a
-   * hard link. Elsewhere it stays symbolic, since nodes of 0.6.0 share only that kind.
+   * hard link. Elsewhere it is symbolic.
    */
   async #leadTo(name: string): Promise<void> {
     const next = join(this.#folder, `.next${this.#name}`)

@@ -43,7 +43,7 @@ const LISTED: ReadonlyArray<readonly [kind: string, message: RegExp, statement: 
 /** Matches statements whose rows depend on chance, the clock, the instance or the plan. */
 const VARIES =
   /random|uuid|\bnow\b|today|current_|localtime|_timestamp\(\)|\bage\(|sample|reservoir|^explain|duckdb_|pragma_|pg_|txid|\bstats\(|vector_type/i
-/** DuckDB 2.0.0 returns an uninitialized count if the index exists. */
+/** DuckDB 2.0.1 returns an uninitialized count if the index exists. */
 const ANY_COUNT = /\bindex if not exists\b/i
 const WRITES = /^(?:insert|update|create|alter|merge|delete|with)\b/i
 /** Matches statements that make a million rows or more. */

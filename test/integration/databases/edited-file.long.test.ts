@@ -204,9 +204,7 @@ describe('the file of a primary with a record', { timeout: 120_000 }, () => {
 
   it('is found damaged in a block that the engine has not written', async () => {
     await run('CREATE TABLE big AS SELECT hash(n) AS h FROM range(500000) r(n)')
-    // The second state reads the blocks of that table once more.
     await source.latest()
-    await source.check()
     const file = await open(path, 'r+')
     await file.write('damaged!', 2_000_000).finally(() => file.close())
     await source.check()

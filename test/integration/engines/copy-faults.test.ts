@@ -5,7 +5,8 @@ import { copyFile, mkdir, mkdtemp, readFile, rm, truncate, writeFile } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
-import { faultOf, POSTGRES_FAULTS } from '../../../src/engines/copy-faults.ts'
+import { toMeshError } from '../../../src/base/errors.ts'
+import { faultOf, faultOfSqlState, POSTGRES_FAULTS } from '../../../src/engines/copy-faults.ts'
 import type { DuckDbOptions } from '../../../src/engines/duckdb/duckdb-options.ts'
 import { openDuckDb } from '../../../src/engines/duckdb/open-duckdb.ts'
 import { readFailure, sqlError } from '../../../src/engines/duckdb/sql-error.ts'
@@ -102,6 +103,16 @@ it('knows the errors of a full disk, a full cache and an invalidated database', 
   const errors = [full, memory, fatal].map((error) => sqlError(readFailure(error), ''))
   expect(errors.map(faultOf)).toEqual(['no-disk', 'no-memory', 'damaged'])
   expect(faultOf(cacheError('t', full))).toBe('no-disk')
+})
+
+it('tells a file that the server may not open from a missing GRANT', () => {
+  const faults = ['md.c', 'aclchk.c', 'genfile.c'].map((file) => faultOfSqlState('42501', file))
+  expect(faults).toEqual(['damaged', null, null])
+})
+
+it("knows an engine's unexpected exception, also as a peer reports it", () => {
+  const error = new Error('EIO: i/o error, read')
+  expect([error, toMeshError(error)].map(faultOf)).toEqual(['failing', 'failing'])
 })
 
 it("does not count a statement's own errors", async () => {

@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -22,6 +22,12 @@ describe('the start of engine processes', () => {
     vi.unstubAllEnvs()
     await processes.stop()
     await rm(folder, { recursive: true })
+  })
+
+  it.runIf(process.platform === 'linux')('puts them first for the OOM killer', async () => {
+    await classify()
+    const scores = processes.pids.map((pid) => readFile(`/proc/${pid}/oom_score_adj`, 'utf8'))
+    expect(await Promise.all(scores)).toEqual(['1000\n'])
   })
 
   it('pauses longer after each failure, up to 2 s', async () => {

@@ -120,15 +120,18 @@ describe('a cached result', () => {
 })
 
 describe('identical concurrent reads', () => {
+  /** Without a route, a read that is held for half a second would leave for the replica. */
+  const here = { route: { label: 'first' } }
+
   it('share one execution, which continues when one client cancels', async () => {
     await sharing.engine({ isHeld: true })
     const before = await sharingCounters(sharing)
     const other = await connect({ dataDir: sharing.dataDir })
     const leaving = new AbortController()
-    const first = sharing.ask('SELECT * FROM shared', { signal: leaving.signal })
+    const first = sharing.ask('SELECT * FROM shared', { ...here, signal: leaving.signal })
     await until('the first to run', async () => (await sharing.engine()).running === 1)
     const others = Array.from({ length: 20 }, (_, index) =>
-      sharing.ask('SELECT * FROM shared', {}, index % 2 === 0 ? other : undefined),
+      sharing.ask('SELECT * FROM shared', here, index % 2 === 0 ? other : undefined),
     )
     await until(
       'the others to have joined',
@@ -149,15 +152,15 @@ describe('identical concurrent reads', () => {
     const before = await sharingCounters(sharing)
     const writing = sharing.ask('INSERT INTO overtaken VALUES (3)')
     await until('the write to run', async () => (await sharing.engine()).running === 1)
-    const early = sharing.ask('SELECT * FROM overtaken')
+    const early = sharing.ask('SELECT * FROM overtaken', here)
     await until('the read to run', async () => (await sharing.engine()).running === 2)
     await sharing.engine({ releases: 1 })
     await writing
-    const late = sharing.ask('SELECT * FROM overtaken')
+    const late = sharing.ask('SELECT * FROM overtaken', here)
     await until('a run of its own', async () => (await sharing.engine()).running === 2)
     await sharing.engine({ releases: 1 })
     await early
-    const latest = sharing.ask('SELECT * FROM overtaken')
+    const latest = sharing.ask('SELECT * FROM overtaken', here)
     await until(
       'the latest to read along with the late one',
       async () => (await sharingCounters(sharing)).joined === before.joined + 1,

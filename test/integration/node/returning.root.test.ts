@@ -1,7 +1,6 @@
 /** A node returns as it was: after restarts, a wrong clock, and on a full disk. Real processes. */
 import { execFile, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
@@ -243,24 +242,6 @@ describe.skipIf(!canIsolate)('after a power cut', () => {
     ])
   })
 })
-
-it.skipIf(!canIsolate || !existsSync('/etc/fstab'))(
-  'begins an archive only when its drive is mounted',
-  async () => {
-    const output = await runIsolated(`
-    mkdir 'a drive'; ln -s 'a drive' link
-    echo "tmpfs $PWD/a\\040drive/ tmpfs defaults" > fstab; mount --bind fstab /etc/fstab
-    rdb start --background
-    rdb db:create shop --archive "$PWD/link/shop" 2>&1
-    echo "local: [$(ls link/)]"
-    mount -t tmpfs tmpfs 'a drive'
-    for attempt in $(seq 100); do [ -d link/shop/histories ] || sleep 0.2; done
-    ls link/shop`)
-    expect(output).toMatch(
-      /a drive is in \/etc\/fstab, but is not mounted.*local: \[\].*histories/s,
-    )
-  },
-)
 
 it.skipIf(!canIsolate)('a node announces the public address on which it listens', async () => {
   // The address exists only inside the script's own network.

@@ -10,7 +10,7 @@ import { prepareFile } from '../engines/duckdb/fixtures.ts'
 const PATIENT = { timeout: 90_000, interval: 50 }
 const TABLE = 'CREATE TABLE t (n INTEGER PRIMARY KEY)'
 const ROUNDS = 120
-const ENDLESS = 'INSERT INTO t SELECT -count(*) FROM range(1e12::BIGINT) r(i) WHERE i % 7 = 9'
+const ENDLESS = 'INSERT INTO t SELECT -count(*) FROM range(1e12::BIGINT) r(i) WHERE sin(i) = 0.5'
 const database = 'shop'
 
 /** Resolves with the code of the error, or with `ok`. */

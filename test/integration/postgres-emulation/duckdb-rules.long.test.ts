@@ -115,17 +115,19 @@ describe.each(NAMES)('through the %s node', (name) => {
     await postgres.query('COMMIT')
   })
 
-  it('columns without AS keep their released names, and errors their position', async () => {
+  it("columns without AS get DuckDB's names in its own SQL, and errors their position", async () => {
     const { library, postgres } = own()
     const { fields } = await postgres.query('SELECT n::text, true, [$1::date] FROM zero', [null])
     expect(fields.map(({ name }) => name)).toEqual([
-      'CAST(n AS VARCHAR)',
-      "CAST('t' AS BOOLEAN)",
-      'main.list_value(CAST($1 AS "DATE"))',
+      'CAST(n AS text)',
+      'true',
+      'list_value(CAST($1 AS date))',
     ])
+    const plain = await postgres.query('SELECT n::text, true, -n FROM zero')
+    expect(plain.fields.map(({ name }) => name)).toEqual(['n', '?column?', '?column?'])
     const bound = await library.query('SELECT ?::text, -?::int', { database, parameters: ['a', 1] })
     expect(await collect(bound.rows())).toEqual([
-      { 'CAST($1 AS VARCHAR)': 'a', '-(CAST($2 AS INTEGER))': -1 },
+      { 'CAST($1 AS text)': 'a', '(-(CAST($2 AS INTEGER)))': -1 },
     ])
     const wrong = "SELECT 'é'::text, true, nope, -n FROM zero"
     await expect(rows(library, wrong)).rejects.toMatchObject({

@@ -32,9 +32,15 @@ it('hides the table from others, and drops it when its session or its node ends'
   expect((await two.ask(`TABLE ${schema}.mine`)).code).toBe('42501')
   for (const call of [`query_table(['shop."${schema}".mine'])`, `histogram('${schema}.mine', id)`])
     expect((await two.ask(`FROM ${call}`)).code).toBe('42501')
+  expect((await two.ask(`TABLE U&"${schema?.replace('_', '\\005f')}".mine`)).code).toBe('42501')
+  const macro = 'BEGIN; CREATE MACRO pick(name) AS TABLE FROM query_table(name)'
+  expect((await other.ask(macro)).code).toBe('42501')
+  await other.require('ROLLBACK')
   expect(await values(one, `FROM query_table('${schema}.mine')`)).toEqual(['1'])
-  const { stderr } = await follower.rdb(['db:query', 'shop', `FROM ${schema}.mine`])
-  expect(stderr).toContain('temporary tables of other sessions')
+  for (const mark of ['', '\n/*reedbase:temporary*/']) {
+    const { stderr } = await follower.rdb(['db:query', 'shop', `FROM ${schema}.mine${mark}`])
+    expect(stderr).toContain('temporary tables of other sessions')
+  }
   expect((await primary.rdb(['db:tables', 'shop'])).stdout).not.toContain('mine')
 
   await other.require('CREATE TEMP TABLE brief (id int); DROP TABLE brief')
@@ -44,6 +50,28 @@ it('hides the table from others, and drops it when its session or its node ends'
   expect(await values(two, 'TABLE mine')).toEqual(['2'])
   follower.child.kill('SIGKILL')
   await untilStored(other, 0)
+})
+
+it('refuses computed table names while a temporary table exists', async () => {
+  const owner = await at(primary)
+  const ask = (node: NodeProcess, sql: string) => node.rdb(['db:query', 'shop', sql])
+  await owner.require('CREATE TABLE open AS SELECT 1 AS id')
+  await ask(primary, 'CREATE MACRO pick(name) AS TABLE FROM query_table(name)')
+  const computed = ["FROM query_table('op' || 'en')", "FROM pick('op' || 'en')"]
+  for (const sql of computed) expect((await ask(primary, sql)).code).toBe(0)
+
+  await owner.require('CREATE TEMP TABLE mine AS SELECT 2 AS id')
+  await untilStored(await at(follower), 1)
+  for (const node of [primary, follower])
+    for (const sql of computed)
+      expect((await ask(node, sql)).stderr).toContain('computed table name')
+  expect((await ask(primary, "FROM query_table('open')")).code).toBe(0)
+  const older = await at(primary)
+  await older.require('BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE open')
+  await owner.close()
+  await until('computed names', async () => (await ask(primary, computed[0]!)).code === 0)
+  expect(await values(older, STORED)).toHaveLength(1)
+  expect((await older.ask(computed[0]!)).code).toBe('42501')
 })
 
 it('ends the session with its primary, so that it never meets the table behind its own', async () => {

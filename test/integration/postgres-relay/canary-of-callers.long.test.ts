@@ -10,7 +10,9 @@ import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes
 import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
 
 const SCHEMA = `CREATE ROLE ann;
-CREATE FUNCTION run(text) RETURNS int LANGUAGE plpgsql AS $$BEGIN EXECUTE reverse($1); RETURN 1; END$$;
+CREATE FUNCTION go(text) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE reverse($1); END$$;
+CREATE FUNCTION run(text) RETURNS int STABLE LANGUAGE plpgsql
+  AS $$BEGIN EXECUTE reverse(')1$(og TCELES') USING $1; RETURN 1; END$$;
 CREATE OPERATOR !! (RIGHTARG = text, FUNCTION = run)`
 const hidden = (sql: string) => `SELECT !! $$${sql.split('').reverse().join('')}$$ AS value`
 const LEAVES = `SET work_mem = 77; SET app.tenant = 7; SET default_transaction_read_only = on; LISTEN news;

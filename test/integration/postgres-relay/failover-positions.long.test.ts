@@ -200,25 +200,4 @@ describe.skipIf(postgresBin === null)('PostgreSQL sessions', () => {
       expect(await isRefused()).toBe(true)
     }
   })
-
-  it('are warned at a primary that hides a commit which they have seen', async () => {
-    const { primary, replica, port, waitFor } = await startMesh('near')
-    const reader = await open(port)
-    const atBoth = async () => [await reader(COUNT), await reader(`BEGIN READ WRITE; ${COUNT}`)]
-    expect([await atBoth(), reader.notices]).toEqual([[0, 0], []])
-    await reader('COMMIT')
-    await waitFor('gone')
-    const write = primary.sql('INSERT INTO orders VALUES (1)')
-    await until('the replica', async () => (await replica.sql(COUNT)) === '1')
-    await until('the warning', async () => {
-      expect(await atBoth()).toEqual([1, 0])
-      await reader('COMMIT')
-      return reader.notices.length > 0
-    })
-    await atBoth()
-    await reader('COMMIT')
-    expect(reader.notices).toEqual([expect.stringContaining('earlier reads have seen')])
-    await waitFor('')
-    await write
-  })
 })

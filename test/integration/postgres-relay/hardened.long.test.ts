@@ -85,6 +85,8 @@ describe.skipIf(postgresBin === null)('a hardened database', () => {
 
   async function open(port: number, database: string, user = 'app'): Promise<pg.Client> {
     const client = new pg.Client({ host: '127.0.0.1', port, user, database })
+    // A timeout of 1 ms may also strike after the last answer.
+    client.on('error', (error) => expect(error).toMatchObject({ code: '57014' }))
     await client.connect()
     return client
   }

@@ -59,7 +59,8 @@ describe.skipIf(postgresBin === null)('a session on PostgreSQL', () => {
         latencyThreshold: '60s',
         // On a starved machine the replica would count as slow, and the session would leave it.
         routing: { choice: { slowMargin: '1m' } },
-        databases: { [database]: server.url() },
+        // At the default level every read would see the writes, also without a session.
+        databases: { [database]: { path: server.url(), consistency: 'node' } },
       })
       nodes.push(node)
       // The load of the test's host must not move any read.

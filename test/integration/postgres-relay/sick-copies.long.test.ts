@@ -1,8 +1,9 @@
 /** Reads at a real server that is up, but fails them or keeps them waiting. */
-import { mkdtemp, rename, rm } from 'node:fs/promises'
+import { chmod, mkdtemp, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
+import postgres from 'postgres'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import { createNode } from '../../../src/index.ts'
@@ -17,6 +18,7 @@ const READ = `${PLAIN_READ} WHERE is_well()`
 const SCHEMA = `CREATE TABLE items AS SELECT 1 AS id;
   CREATE TABLE noise (n int);
   CREATE SEQUENCE tries;
+  CREATE TABLE visits (id serial);
   CREATE FUNCTION is_well() RETURNS bool STABLE LANGUAGE plpgsql AS $$
     BEGIN
       IF current_setting('syslog_ident') = 'postgres' THEN RETURN true; END IF;
@@ -40,7 +42,8 @@ describe.skipIf(postgresBin === null)('a sick server', () => {
     const [port, dataDir] = [await freePort(), join(folder, name)]
     const node = await createNode({
       ...{ name, dataDir, seeds, listen: '127.0.0.1:0', latencyThreshold: '60s' },
-      ...{ overloadDwell: '0ms', routing: { choice: { slowTrialMax: '1s' } } },
+      // Only a copy's health decides, and not the times that a busy machine gives its reads.
+      ...{ overloadDwell: '0ms', routing: { choice: { slowTrialMax: '1s', tie: '1s' } } },
       postgres: { listen: `127.0.0.1:${port}` },
       databases: { shop: url },
     })
@@ -157,6 +160,16 @@ describe.skipIf(postgresBin === null)('a sick server', () => {
       await settle(ask, replica)
     })
 
+    it('loses its reads while it may not open a file', async () => {
+      const ask = await atReplica()
+      const path = join(replica.data, await replica.sql("SELECT pg_relation_filepath('items')"))
+      await chmod(path, 0o400)
+      onTestFinished(() => chmod(path, 0o600))
+      // Sessions keep the file open until the table's entry in the catalog changes.
+      await primary.sql('ALTER TABLE items SET (fillfactor = 100)')
+      await settle(ask, primary)
+    })
+
     it('does not show the client that it is out of memory', async () => {
       const ask = await atReplica()
       await failWith(replica, '53200')
@@ -177,7 +190,7 @@ describe.skipIf(postgresBin === null)('a sick server', () => {
     await settle(free, replica)
     await snapshot('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
     await snapshot('TABLE noise')
-    await pinned(`SET reedbase.route = 'local-only'`)
+    await pinned(`SET reedbase.route = 'local-only'; SET reedbase.consistency = 'node'`)
     const resume = await lockAtReplica()
     const kept = Promise.all([snapshot(READ), pinned(READ)])
     await expect.poll(() => replica.sql(WAITING)).toBe('2')
@@ -211,9 +224,9 @@ describe.skipIf(postgresBin === null)('a sick server', () => {
       )
       await expect.poll(() => replica.sql(`SELECT to_regclass('${way}_link')`)).not.toBe('')
       const ask = (await askersAt(peers[1]!, '', `TABLE ${way}_link`))[way]
-      await settle(ask, replica)
+      expect(await ask()).toBe(primary.port)
       await primary.sql('DELETE FROM noise')
-      await failWith(replica, '53200')
+      await failWith(primary, '53200')
       await expect(ask()).rejects.toThrow('sick')
       expect(await primary.sql('SELECT count(*) FROM noise')).toBe('1')
     },
@@ -249,6 +262,50 @@ describe.skipIf(postgresBin === null)('a sick server', () => {
     await locker('COMMIT')
     expect((await kept)[0]).toBe(1)
     expect(await writer('SELECT lastval()::int AS port')).toBe(id)
+  })
+
+  describe('that is the primary, and has a table locked', () => {
+    const plain = `/*+ rdb: consistency=eventual */ ${PLAIN_READ}`
+    const lock = async () => {
+      await pauseReplay()
+      await (
+        await logIn(primary.port, 'postgres')
+      )('BEGIN; LOCK TABLE items')
+    }
+
+    it.each([
+      ['a pipeline of reads', false],
+      ['the rest of a pipeline', true],
+    ])('leaves %s to the replica, and keeps lastval()', async (_, isPartial) => {
+      const sql = postgres({
+        ...{ host: '127.0.0.1', port: peers[0]!.port, database: 'shop', user: 'mesh' },
+        ...{ max: 1, fetch_types: false },
+      })
+      onTestFinished(() => sql.end({ timeout: 0 }))
+      const ask = async (text: string) =>
+        (await sql.unsafe(text, [], { prepare: true }))[0]?.['port']
+      const read = () => ask(`${plain} WHERE ${isPartial ? 'id > 0' : 'id < 9'}`)
+      const first = isPartial ? () => ask(plain.replace(' FROM items', '')) : read
+      await settle(first, primary)
+      await settle(read, primary)
+      const [visit] = await sql`INSERT INTO visits DEFAULT VALUES RETURNING id`
+      await lock()
+      expect(await Promise.all([first(), read(), read()])).toEqual([
+        (isPartial ? primary : replica).port,
+        replica.port,
+        replica.port,
+      ])
+      expect((await sql`SELECT lastval()::int AS id`)[0]).toEqual(visit)
+    })
+
+    it('loses the reads of a client with a short timeout', async () => {
+      const ask = await logIn(peers[0]!.port)
+      const read = () => ask(`${PLAIN_READ} WHERE id = 1`)
+      await ask(`SET lock_timeout = 250; SET reedbase.consistency = 'eventual'`)
+      await settle(read, primary)
+      await lock()
+      await settle(() => read().catch((error: pg.DatabaseError) => error.code), replica)
+    })
   })
 
   describe.each(['port', 'library'] as const)('that is the primary, through the %s', (way) => {

@@ -5,7 +5,6 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import type { Finding } from '../../../src/cli/commands/doctor/finding.ts'
 import type { StatementGroupView } from '../../../src/queries/log/views.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
 
@@ -73,16 +72,9 @@ function sendersIn(text: string): string[] {
   return [...new Set(text.match(MARK))].sort()
 }
 
-async function httpLevels(): Promise<string[]> {
-  const { stdout } = await node.rdb(['doctor', '--json'])
-  const { findings } = JSON.parse(stdout) as { findings: Finding[] }
-  return findings.filter(({ area }) => area === 'http').map(({ level }) => level)
-}
-
-it('says that HTTP is open beside users, until http.requireToken closes it', async () => {
+it('serves its own Unix user over HTTP, until http.requireToken demands a token', async () => {
   const added = await node.rdb(['users:add', 'ann', '--read-only'], { stdin: PASSWORD })
-  expect(added.stderr).toMatch(/HTTP is still open.*http\.requireToken/)
-  expect(await httpLevels()).toEqual(['warn'])
+  expect(added.stderr).toContain('ann is the first user')
   const stream = await request(null, '/api/v1/events')
 
   await writeFile(join(node.dataDir, 'reedbase.yaml'), 'http:\n  requireToken: true\n')
@@ -94,7 +86,6 @@ it('says that HTTP is open beside users, until http.requireToken closes it', asy
   expect(await stream.text()).toContain(': open')
   const more = await node.rdb(['users:add', 'ops', '--monitor'], { stdin: PASSWORD })
   expect([more.code, more.stderr]).toEqual([0, ''])
-  expect(await httpLevels()).toEqual([])
 })
 
 it('shows a user its own statements, and a monitor all, however they ask', async () => {
@@ -172,8 +163,10 @@ it('masks passwords in tables, routes, files, the log and traces', async () => {
   // A stopping node sends its queued spans.
   node.child.kill('SIGTERM')
   await node.exited
-  for (const text of [file, table, routes, traces, await node.log()]) {
+  for (const text of [file, table, routes, traces]) {
     expect(text).toContain('postgres://ann:***@host/db')
     expect(text).not.toContain('hunter2')
   }
+  expect(await node.log()).toContain('SELECT ? AS url')
+  expect(await node.log()).not.toContain('hunter2')
 })

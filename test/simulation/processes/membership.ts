@@ -80,6 +80,8 @@ export class SimulatedMembership {
       keyring: { fingerprints: this.fingerprints },
       hasSeeds: allow,
       access: { isAllowed: allow },
+      // With no counted members, all of them count for the majority.
+      partitions: { quorumStatus: () => ({ known: 0 }) },
       permissions: {
         check,
         allows,

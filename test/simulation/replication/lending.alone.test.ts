@@ -5,7 +5,7 @@ import { pause } from '../../../src/base/time/clock.ts'
 import { Handovers } from '../../../src/databases/replication/handover/handovers.ts'
 import { DriverClock, fake, like } from '../../support/drivers.ts'
 import { createRecordingLog } from '../../support/log.ts'
-import { A, B, SYNC } from '../../unit/databases/replication/takeover/core/fixtures.ts'
+import { A, SYNC } from '../../unit/databases/replication/takeover/core/fixtures.ts'
 
 const FOLLOWER = {
   role: 'follower',
@@ -108,12 +108,6 @@ describe('lending', () => {
     promoteWith(() => pause(clock, 2_000).then(() => false))
     expect(await clock.timed(handovers.lend(replica, true))).toEqual({ ms: 120_000 })
     expect([isLent(), log.lines]).toEqual([true, [like(/for a takeover: .* longer than 120 s/)]])
-  })
-
-  it('names a peer whose version has no handovers', async () => {
-    await expect(setUp([]).handovers.promote('shop', B, false)).rejects.toThrow(
-      'two runs a version without',
-    )
   })
 })
 

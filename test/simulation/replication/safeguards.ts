@@ -65,7 +65,11 @@ export const SAFEGUARDS: readonly Safeguard[] = [
   },
   {
     name: 'the end of the lease',
-    plan: { policy: 'failover=auto', faults: ['long isolation of the primary'], faultsMax: 1 },
+    plan: {
+      policy: 'failover=auto, sync=0',
+      faults: ['long isolation of the primary'],
+      faultsMax: 1,
+    },
     rule: LOSS,
     remove: () => [
       replaceMethod(LeaseMachine.prototype, 'obstacle', () => () => null),
@@ -74,7 +78,11 @@ export const SAFEGUARDS: readonly Safeguard[] = [
   },
   {
     name: 'the wait for the lease',
-    plan: { policy: 'failover=auto', faults: ['long isolation of the primary'], faultsMax: 1 },
+    plan: {
+      policy: 'failover=auto, sync=0',
+      faults: ['long isolation of the primary'],
+      faultsMax: 1,
+    },
     rule: LOSS,
     remove: () => [
       replaceMethod(

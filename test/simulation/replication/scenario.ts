@@ -20,7 +20,12 @@ export const POLICIES = {
   'sync=1, failover=auto': { isAutomatic: true, isSynchronous: true, blocksAlone: false },
   'withoutFollower=block': { isAutomatic: true, isSynchronous: true, blocksAlone: true },
   'sync=1': { isAutomatic: false, isSynchronous: true, blocksAlone: false },
-  'failover=auto': { isAutomatic: true, isSynchronous: false, blocksAlone: false },
+  'failover=auto, sync=0': {
+    isAutomatic: true,
+    isSynchronous: false,
+    blocksAlone: false,
+    isSyncImplied: false,
+  },
   none: undefined,
 } satisfies Record<string, Policy | undefined>
 

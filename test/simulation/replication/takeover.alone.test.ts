@@ -7,7 +7,7 @@ import { commitOf } from './engine.ts'
 import { DATABASE, type Host } from './host.ts'
 
 const MANUAL = { policy: 'sync=1' } as const
-const ASYNC = { policy: 'failover=auto' } as const
+const ASYNC = { policy: 'failover=auto, sync=0' } as const
 const AUTO = { isAutomatic: true, isSynchronous: true, blocksAlone: false }
 const READ = { sql: 'read', parameters: [], signal: NEVER }
 const refused = (text: RegExp, code = 'ERR_HANDOVER') => ({
@@ -539,8 +539,8 @@ describe('a primary that has lost its data folder', () => {
 describe('a mesh with too few voters', () => {
   it.each([
     [0, 'sync=1', /sync=1 is refused for shop: this mesh has no coordination group/],
-    [0, 'failover=auto', /failover=auto is refused .* 3 voters.* no coordination group/],
-    [2, 'failover=auto', /failover=auto is refused .* the group has 2/],
+    [0, 'failover=auto, sync=0', /failover=auto is refused .* 3 voters.* no coordination group/],
+    [2, 'failover=auto, sync=0', /failover=auto is refused .* the group has 2/],
   ] as const)(
     'of %i lets a primary with %s write alone, until it has them',
     (voters, policy, text) =>

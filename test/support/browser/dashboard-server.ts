@@ -182,6 +182,8 @@ export class DashboardServer {
           this.mesh.latency(Date.now(), { database: searchParams.get('database') ?? '', minutes }),
         )
       case '/api/v1/session': {
+        if (request.method === 'GET')
+          return json(response, { tokenRequired: token !== null, open: true })
         const given = (JSON.parse(await bodyOf(request)) as { readonly token: string }).token
         if (given !== token)
           return problem(response, 401, 'ERR_TOKEN', 'the token is not that of the node')

@@ -202,6 +202,7 @@ export class SimulatedMesh {
     )
     const serving = this.members.filter(({ state }) => state !== 'failed' && state !== 'left')
     return [...names].sort().map((name) => ({
+      differences: [],
       name,
       path: name === 'shop' ? 'shop.duckdb' : null,
       copies: serving.flatMap(({ peerId, name: node, isLocal, databases }) =>

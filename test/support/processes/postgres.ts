@@ -56,9 +56,14 @@ export async function unprivileged(): Promise<{
 }
 
 /** Not one of the caller's own folder or environment. */
-async function runTool(tool: string, args: readonly string[], cwd: string): Promise<string> {
+async function runTool(
+  tool: string,
+  args: readonly string[],
+  cwd: string,
+  prefix: readonly string[] = [],
+): Promise<string> {
   const user = await unprivileged()
-  const [file, ...rest] =
+  const command =
     user === null
       ? [join(postgresBin as string, tool), ...args]
       : [
@@ -71,6 +76,7 @@ async function runTool(tool: string, args: readonly string[], cwd: string): Prom
           join(postgresBin as string, tool),
           ...args,
         ]
+  const [file, ...rest] = [...prefix, ...command]
   return (
     await execute(file as string, rest, {
       cwd,
@@ -226,12 +232,18 @@ export class TestServer {
     if (user !== null) await chown(path, user.uid, user.gid)
   }
 
-  async start(): Promise<void> {
+  /** `prefix` runs the server elsewhere, as in a network namespace. A shell reads `flags`. */
+  async start({
+    prefix,
+    flags,
+  }: { prefix?: readonly string[]; flags?: string } = {}): Promise<void> {
+    const more = flags === undefined ? [] : ['-o', flags]
     const run = (): Promise<unknown> =>
       runTool(
         'pg_ctl',
-        ['-D', this.data, '-l', join(this.folder, 'log'), '-w', '-t', '50', 'start'],
+        ['-D', this.data, '-l', join(this.folder, 'log'), '-w', '-t', '50', ...more, 'start'],
         this.folder,
+        prefix,
       )
     // Processes of a killed server keep its memory for a moment, and then the first start fails.
     await run().catch(async () => {

@@ -21,6 +21,7 @@ afterAll(() => {
 })
 
 const record = (name: string, host = '10.0.0.1'): MemberRecordView => ({
+  labels: {},
   peerId: `12D3KooW${name.padStart(8, 'x')}`,
   name,
   incarnation: 1,
@@ -364,6 +365,7 @@ describe('db:nodes', () => {
     thresholds: { cpuPercent: 80, memoryPercent: 90, latencyMs: 200 },
     nodes: [
       {
+        timedOut: false,
         name: 'local1',
         peerId: 'a',
         type: 'local',
@@ -381,6 +383,7 @@ describe('db:nodes', () => {
         lastCheckWallMs: nowWallMs - 400,
       },
       {
+        timedOut: false,
         name: 'remote1',
         peerId: 'b',
         type: 'remote',
@@ -555,12 +558,24 @@ describe('status', () => {
     state: 'alive',
     version: '0.1.0',
     uptimeMs: 65_000,
+    build: null,
+    isHttpOpen: false,
+    postgres: null,
+    restart: null,
+    settings: { version: 0, problems: [] },
+    listedServers: [],
+    refusedPrimaries: [],
+    transactionsInDoubt: [],
+    pauses: [],
+    coordination: null,
+    etcd: null,
     http: null,
     alerts: [],
     listen: { tcpMultiaddrs: ['/ip4/127.0.0.1/tcp/7400'], udp: '127.0.0.1:7400' },
     databases: [
-      { name: 'users', role: 'primary', engine: 'duckdb', ready: true, lagMs: null },
+      { problem: null, name: 'users', role: 'primary', engine: 'duckdb', ready: true, lagMs: null },
       {
+        problem: null,
         name: 'orders',
         role: 'replica',
         isReadOnly: true,

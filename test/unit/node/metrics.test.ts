@@ -13,7 +13,16 @@ describe('the text', () => {
       eventLoopDelayMs: 2,
     }
     node.status = {
-      databases: [{ name: 'flights', role: 'replica', engine: 'duckdb', ready: true, lagMs: 1500 }],
+      databases: [
+        {
+          problem: null,
+          name: 'flights',
+          role: 'replica',
+          engine: 'duckdb',
+          ready: true,
+          lagMs: 1500,
+        },
+      ],
     }
     const text = await node.metrics().text()
     expect(text).toContain(

@@ -15,16 +15,14 @@ function open() {
     version: 'a',
     isVolatile: false,
     tellsCode: true,
-    tellsFunctions: true,
     checks: 0,
   }
   const classifier = new StatementClassifier(
-    async () =>
-      server.tellsFunctions ? [['price', 'public', server.isVolatile ? 't' : 'f']] : null,
     async (sql) => {
       server.checks++
       if (!server.tellsCode) return null
-      const all = Buffer.from(JSON.stringify([server.version, []])).toString('hex')
+      const objects = server.isVolatile ? [['volatile', 'price', null]] : []
+      const all = Buffer.from(JSON.stringify([server.version, objects])).toString('hex')
       return sql === CODE_QUERY ? all : server.version
     },
     { kinds: async (sql: string) => readKinds(parseSync(sql)) } as never,
@@ -83,9 +81,9 @@ it('makes the first read after a pause wait for the check', async () => {
 
 it('corrects a guess that it made while the server did not list its functions', async () => {
   const { server, readFor } = open()
-  server.tellsFunctions = false
+  server.tellsCode = false
   expect(await readFor(5)).toMatchObject({ effect: 'write' })
-  server.tellsFunctions = true
+  server.tellsCode = true
   expect(await readFor(2)).toMatchObject({ effect: 'read' })
 })
 

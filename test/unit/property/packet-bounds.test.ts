@@ -5,21 +5,13 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
-  COORDINATE_BYTES,
-  LOAD_BYTES,
   PACKET_OVERHEAD_BYTES,
-  PING_REQUEST_BYTES,
   PROBE_BYTES,
   REPORT_BYTES,
   updateBytes as boundOf,
 } from '../../../src/mesh/membership/core/gossip/dissemination.ts'
-import type { Update } from '../../../src/mesh/membership/core/types.ts'
-import {
-  encodePacket,
-  packetOverheadBytesMax,
-  reportBytes,
-  updateBytes,
-} from '../../../src/mesh/membership/wire/codec.ts'
+import type { Packet, Update } from '../../../src/mesh/membership/core/types.ts'
+import { encodePacket } from '../../../src/mesh/membership/wire/codec.ts'
 import {
   payloadBytesMax,
   unfragmentedPayloadBytes,
@@ -28,6 +20,9 @@ import { createTestRecord, createTestSigner } from '../../support/member-records
 
 const signer = await createTestSigner(5)
 const incarnations = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })
+const bytesOf = (parts: Partial<Packet>) =>
+  encodePacket({ probe: null, updates: [], load: null, reports: [], coordinate: null, ...parts })
+    .length
 
 describe('what the membership machine reserves', () => {
   it('suffices for every accusation, verdict and report', () => {
@@ -53,9 +48,9 @@ describe('what the membership machine reserves', () => {
             },
           ]
           for (const update of updates)
-            expect(updateBytes(update)).toBeLessThanOrEqual(boundOf(update))
+            expect(bytesOf({ updates: [update] })).toBeLessThanOrEqual(boundOf(update))
           expect(
-            reportBytes({ peerId, incarnation, verdict: 'well', evidence: 'operator' }),
+            bytesOf({ reports: [{ peerId, incarnation, verdict: 'well', evidence: 'operator' }] }),
           ).toBeLessThanOrEqual(REPORT_BYTES)
         },
       ),
@@ -83,7 +78,7 @@ describe('what the membership machine reserves', () => {
             { kind: 'left', leave: signer.signLeave(incarnation) },
           ]
           for (const update of updates)
-            expect(updateBytes(update)).toBeLessThanOrEqual(boundOf(update))
+            expect(bytesOf({ updates: [update] })).toBeLessThanOrEqual(boundOf(update))
         },
       ),
       { numRuns: 60 },
@@ -115,11 +110,5 @@ describe('what the membership machine reserves', () => {
       })
     })
     expect(Math.max(...sizes)).toBeLessThanOrEqual(unfragmentedPayloadBytes)
-  })
-
-  it('suffices for probe, load and coordinate together', () => {
-    expect(packetOverheadBytesMax).toBeLessThanOrEqual(
-      PACKET_OVERHEAD_BYTES + PING_REQUEST_BYTES + LOAD_BYTES + COORDINATE_BYTES,
-    )
   })
 })

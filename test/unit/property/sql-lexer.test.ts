@@ -225,10 +225,12 @@ describe('the lexer and DuckDB', () => {
       const strings = tokens.filter(({ kind }) => kind === 'string')
       // `stringValue` follows PostgreSQL, where a backslash also escapes in a continuation.
       if (strings.some(({ text }) => /^e'[^]*[\n\r][^]*\\'/i.test(text))) continue
+      // Where DuckDB replaces a Unicode space, it writes a space for each of its bytes.
+      const joined = (value: string | null) => value?.replaceAll(/ +/g, ' ')
       expect(
-        strings.map(({ text }) => stringValue(text)),
+        strings.map(({ text }) => joined(stringValue(text))),
         JSON.stringify(sql),
-      ).toEqual(theirs.strings)
+      ).toEqual(theirs.strings.map(joined))
     }
     expect(parsed.filter((found) => found !== null).length).toBeGreaterThan(runsOf(2_000))
   })

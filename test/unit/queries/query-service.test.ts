@@ -1,260 +1,30 @@
 import { describe, expect, it, vi } from 'vitest'
-import { Hedging, type HedgingOptions } from '../../../src/queries/routing/core/hedging.ts'
-import type { AdmissionOptions } from '../../../src/queries/admission/core/options.ts'
-import { Admission } from '../../../src/queries/admission/core/admission.ts'
-import { ResultCache } from '../../../src/queries/cache/core/result-cache.ts'
-import { SessionAffinity } from '../../../src/queries/routing/core/affinity.ts'
 import { RetryBudget } from '../../../src/queries/routing/core/retry-budget.ts'
-import { parseRoutingOptions } from '../../../src/queries/routing/core/options.ts'
 import { nearest } from '../../../src/queries/routing/core/strategies/nearest.ts'
 import type { ClientRights } from '../../../src/query-protocol/core/client-rights.ts'
-import type { StrategyFactory } from '../../../src/queries/routing/core/strategies/registry.ts'
-import type { LocalView, PeerView } from '../../../src/queries/routing/core/types.ts'
-import { createRandom } from '../../../src/base/core/random.ts'
+import type { LocalView } from '../../../src/queries/routing/core/types.ts'
 import { MeshError, type ErrorCode } from '../../../src/base/errors.ts'
-import { DatabaseStrategies } from '../../../src/queries/routing/database-strategies.ts'
-import { HotspotDriver } from '../../../src/queries/routing/hotspots.ts'
-import { AdmissionDriver } from '../../../src/queries/admission/admission-driver.ts'
-import { QueryService } from '../../../src/queries/query-service.ts'
-import { Waits } from '../../../src/queries/placement/waits.ts'
-import { testDatabases } from '../../support/databases.ts'
-import { SharedReads } from '../../../src/queries/cache/shared-reads.ts'
-import { Sessions } from '../../../src/queries/placement/sessions.ts'
 import type { Access, QueryEngine } from '../../../src/engines/engine.ts'
-import type { EngineBatch } from '../../../src/query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../src/query-protocol/types.ts'
 import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 import { decodeHints } from '../../../src/sql/hints.ts'
-import { settle, until, VirtualClock } from '../../support/clock.ts'
+import { settle, until } from '../../support/clock.ts'
 import { toDescription } from '../../../src/query-protocol/description.ts'
 import { fakeEngine } from '../../support/fake-engine.ts'
-
-const batch = (text: string): EngineBatch => ({ bytes: Buffer.from(text), rows: 1 })
-const load = {
-  cpuPercent: 5,
-  memoryPercent: 5,
-  inFlight: 0,
-  overloaded: false,
-  drill: false,
-  sequence: 1,
-}
-
-function engineOf({
-  access = 'read',
-  role = 'replica',
-}: { access?: Access; role?: 'primary' | 'replica' } = {}): QueryEngine {
-  return fakeEngine({
-    role,
-    classify: () => Promise.resolve(access),
-    execute: () =>
-      Promise.resolve({ format: 'raw', header: Buffer.from('h'), batches: from([batch('here')]) }),
-  })
-}
-
-async function* from(
-  batches: readonly EngineBatch[],
-  error?: MeshError,
-): AsyncGenerator<EngineBatch, void, void> {
-  yield* batches
-  if (error !== undefined) throw error
-}
-
-const answer = (batches: AsyncIterable<EngineBatch>): QueryResponse => ({
-  format: 'raw',
-  header: Buffer.from('h'),
-  route: null,
-  batches,
-  trailer: () => ({ rows: 1, engineMs: 1, load }),
-})
-const fails =
-  (code: ErrorCode, started: 'no' | 'unknown' = 'no') =>
-  (): Promise<QueryResponse> =>
-    Promise.reject(new MeshError(code, `says ${code}`, { details: { started } }))
-const answers = (text: string) => (): Promise<QueryResponse> =>
-  Promise.resolve(answer(from([batch(text)])))
-
-interface Setup {
-  readonly engine?: QueryEngine | null
-  readonly local?: Partial<LocalView>
-  readonly peers?: ReadonlyArray<Partial<PeerView> & { peerId: string }>
-  readonly behaviour?: Readonly<
-    Record<string, (request: QueryRequest, signal: AbortSignal) => Promise<QueryResponse>>
-  >
-  readonly retryBudget?: RetryBudget
-  readonly onInFlight?: (inFlight: number) => void
-  readonly localLoad?: () => typeof load
-  readonly hedging?: Partial<HedgingOptions>
-  readonly admission?: Partial<AdmissionOptions>
-  readonly cacheBytes?: number
-  readonly custom?: Readonly<Record<string, StrategyFactory>>
-  readonly refusalOf?: (access: QueryRequest['access']) => MeshError | null
-  readonly classifyUnserved?: (database: string, sql: string) => Promise<'read' | 'unknown'>
-  /** Copies that lost a connection are tried again. */
-  readonly reconnects?: boolean
-}
-
-function setUp({
-  engine = engineOf(),
-  local = {},
-  peers = [],
-  behaviour = {},
-  retryBudget = new RetryBudget(),
-  onInFlight,
-  localLoad = () => load,
-  refusalOf = () => null,
-  hedging = {},
-  admission = {},
-  cacheBytes = 0,
-  custom = {},
-  classifyUnserved = (_database, sql) =>
-    Promise.resolve(sql.startsWith('SELECT') ? 'read' : 'unknown'),
-  reconnects = false,
-}: Setup) {
-  const asked: string[] = []
-  const inFlight: number[] = []
-  const outcomes: string[] = []
-  const probed: string[] = []
-  const clock = new VirtualClock()
-  const strategies = new DatabaseStrategies({
-    standard: 'nearest',
-    ofDatabase: new Map(),
-    custom,
-    random: createRandom(3),
-  })
-  const { databases, setMember } = testDatabases({
-    engines: engine === null ? [] : [engine],
-    clock,
-  })
-  setMember(
-    'far',
-    ['orders', 'users'].map((name) => ({ name, role: 'replica', engine: 'duckdb' })),
-    { state: 'joining' },
-  )
-  const service = new QueryService({
-    self: { peerId: 'self', name: 'local1' },
-    engines: engine === null ? new Map() : new Map([['db', engine]]),
-    localView: () => ({
-      peerId: 'self',
-      name: 'local1',
-      role: engine?.role ?? null,
-      ready: true,
-      draining: false,
-      overloaded: false,
-      overloadReason: null,
-      site: { datacenter: '', rack: '' },
-      cpuPercent: 5,
-      memoryPercent: 5,
-      inFlight: 0,
-      inFlightMax: 64,
-      excessRatio: 1,
-      lagMs: 0,
-      ...local,
-    }),
-    peerViews: () =>
-      peers.map((peer, index): PeerView => ({
-        name: peer.peerId,
-        state: 'alive',
-        status: 'healthy',
-        role: 'replica',
-        ready: true,
-        latencyMs: 10 * (index + 1),
-        overloaded: false,
-        cpuPercent: 5,
-        memoryPercent: 5,
-        inFlightThere: 0,
-        inFlightFromHere: 0,
-        loadAgeMs: 10,
-        site: { datacenter: '', rack: '' },
-        capacity: 1,
-        feedback: null,
-        lagMs: null,
-        ...peer,
-      })),
-    peerName: (peerId) => peerId,
-    databases,
-    forward: (peerId, request, { signal }) => {
-      asked.push(peerId)
-      return (behaviour[peerId] ?? answers(peerId))(request, signal)
-    },
-    classifyUnserved,
-    ...(reconnects ? { waits: new Waits({ databases, retryBudget, clock }) } : {}),
-    localLoad,
-    refusalOf,
-    inFlightChanged: (count) => {
-      inFlight.push(count)
-      onInFlight?.(count)
-    },
-    latencyTo: (peerId) => 10 * (peers.findIndex((peer) => peer.peerId === peerId) + 1),
-    sessions: new Sessions({
-      affinity: new SessionAffinity(),
-      readYourWritesMs: 5_000,
-      isTableAffine: true,
-      clock,
-    }),
-    hotspots: new HotspotDriver({
-      options: { queriesPerSecond: 1_000 },
-      otherCopies: () => 1,
-      publish: () => undefined,
-      clock,
-      random: createRandom(2),
-    }),
-    strategies: (database) => strategies.of(database),
-    sharedReads: new SharedReads({
-      cache: new ResultCache({ bytesMax: cacheBytes }),
-      coalescer: null,
-      clock,
-    }),
-    admission: new AdmissionDriver(new Admission({ limitMax: 64, ...admission }), clock),
-    requestProbes: (candidates) => {
-      probed.push(...candidates.map(({ peerId }) => peerId))
-    },
-    ping: () => Promise.resolve(),
-    routeTo: () => null,
-    onDelivered: () => undefined,
-    isReachable: () => true,
-    onDispatch: () => undefined,
-    onOutcome: (peerId, { outcome }) => {
-      outcomes.push(`${peerId} ${outcome}`)
-    },
-    hedging: new Hedging(hedging),
-    retryBudget,
-    routing: parseRoutingOptions(),
-    clock,
-    random: createRandom(1),
-  })
-  const ask = (
-    overrides: Partial<QueryRequest> = {},
-    signal = new AbortController().signal,
-    rights: ClientRights | null = null,
-  ): Promise<QueryResponse> =>
-    service.handle(
-      {
-        database: 'db',
-        sql: 'SELECT 1',
-        parameters: [],
-        access: 'unknown',
-        priority: 'normal',
-        timeoutMs: 10_000,
-        visited: [],
-        explain: false,
-        lastResort: false,
-        finalPeerId: '',
-        hints: {},
-        ...overrides,
-      },
-      { remote: { kind: 'local-client' }, signal, rights },
-    )
-  return { service, asked, inFlight, outcomes, probed, clock, ask, databases, setMember }
-}
-
-async function read(response: QueryResponse): Promise<string[]> {
-  const texts: string[] = []
-  for await (const { bytes } of response.batches) texts.push(Buffer.from(bytes).toString())
-  return texts
-}
-
-const overloaded = { overloaded: true, overloadReason: 'CPU 95% exceeds threshold 80%' } as const
-const primary = { role: 'primary' } as const
+import {
+  answer,
+  answers,
+  batch,
+  engineOf,
+  fails,
+  from,
+  load,
+  overloaded,
+  primary,
+  read,
+  setUp,
+  type Setup,
+} from '../../support/query-service.ts'
 
 describe('a query for a database that nobody serves', () => {
   it.each([
@@ -760,7 +530,7 @@ describe('a query whose only copy loses the connection', () => {
             : fails('ERR_PEER_UNREACHABLE', started)()
         },
       },
-      reconnects: true,
+      waits: true,
       ...deps,
     })
     const outcome = ask({ sql }).then(read, ({ code }: MeshError) => code)
@@ -793,7 +563,9 @@ describe('a query whose only copy loses the connection', () => {
   it('asks it again for a read that came before any copy was known', async () => {
     const found: Array<'read' | 'unknown'> = ['unknown', 'read']
     const classifyUnserved = () => Promise.resolve(found.shift() ?? 'unknown')
-    const { outcome, accesses } = askOnce(['unknown'], 'SELECT 1', { classifyUnserved })
+    const { outcome, accesses, clock } = askOnce(['unknown'], 'SELECT 1', { classifyUnserved })
+    await settle()
+    await clock.pass(100)
     expect(await outcome).toEqual(['only'])
     expect(accesses).toEqual(['unknown', 'read'])
   })

@@ -1,23 +1,13 @@
 import { describe, expect, it } from 'vitest'
 import { MeshError } from '../../../src/base/errors.ts'
-import { FrameReader, FrameWriter } from '../../../src/base/streams/framing.ts'
 import { OwnQueries } from '../../../src/queries/own-queries.ts'
-import { QueryConnections } from '../../../src/query-protocol/client/connections.ts'
 import { createRowsResult } from '../../../src/query-protocol/results/rows-result.ts'
 import type { QueryHandler, QueryResponse } from '../../../src/query-protocol/types.ts'
-import { encodeFailure } from '../../../src/query-protocol/wire/failures.ts'
-import {
-  decodeFrame,
-  encodeFrame,
-  QUERY_WIRE_VERSION,
-  SESSION_TOKEN_BYTES,
-} from '../../../src/query-protocol/wire/messages.ts'
 import { mayCommit, OUTCOME_WAIT_MS } from '../../../src/query-protocol/write-outcome.ts'
 import { boundResult } from '../../../src/servers/http/responses/bounded-result.ts'
 import { ResultCursor } from '../../../src/postgres-emulation/engine-session/mesh/result-cursor.ts'
 import { settle, VirtualClock } from '../../support/clock.ts'
 import { createRecordingLog } from '../../support/log.ts'
-import { memoryStreamPair } from '../../support/memory-byte-stream.ts'
 import { batchesOf, createPlane, readAll, request, respond } from '../../support/query-plane.ts'
 
 const WRITE = request({ sql: 'INSERT INTO t VALUES (1)', access: 'unknown', timeoutMs: 100 })
@@ -127,29 +117,6 @@ describe.each(Object.entries(HOPS))('a write through %s', (_name, open) => {
 })
 
 describe('the outcome of a write', () => {
-  it('is unknown after a cancel at a node that does not ask its engine', async () => {
-    const { a, b } = memoryStreamPair()
-    const writer = new FrameWriter(b)
-    const token = new Uint8Array(SESSION_TOKEN_BYTES)
-    const reader = new FrameReader((bytes) => {
-      const { hello, cancel } = decodeFrame(bytes) ?? {}
-      if (hello !== undefined)
-        writer.push(
-          encodeFrame({ hello: { wireVersion: QUERY_WIRE_VERSION, token, inFlightMax: 9 } }),
-        )
-      if (cancel !== undefined) writer.push(encodeFailure(cancel.id, cancelled, true))
-    })
-    b.onBytes((chunk) => reader.push(chunk))
-    const clock = new VirtualClock()
-    const seen = watch(
-      new QueryConnections({ clock, open: () => Promise.resolve(a) }).query('node', WRITE),
-    )
-    await settle()
-    clock.advance(WRITE.timeoutMs)
-    await settle()
-    expect(seen.outcome).toBe('ERR_QUERY_AMBIGUOUS')
-  })
-
   it('is unknown if its rows exceed the bound of HTTP, or cannot be encoded for the port', async () => {
     const written = (): QueryResponse => ({ ...respond(batchesOf(1, 8)), isWrite: true })
     const { header } = createRowsResult([{ name: 'n', type: 'bigint' }], [])

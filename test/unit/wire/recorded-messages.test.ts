@@ -1,9 +1,7 @@
-/**
- * Messages that released versions sent, kept as they were: this version understands them, and sends
- * those versions what they understand.
- */
-import { readdir, readFile } from 'node:fs/promises'
+/** Today's code understands the messages of the last release, and sends them as it did. */
+import { readFile } from 'node:fs/promises'
 import { describe, expect, it } from 'vitest'
+import { LAST_RELEASE } from '../../released/recordings.ts'
 import { plain, wireSamples } from '../../support/wire-samples.ts'
 
 interface Recording {
@@ -12,18 +10,15 @@ interface Recording {
   readonly meaning: unknown
 }
 
-const folder = new URL('recordings/', import.meta.url)
-const versions = (await readdir(folder)).map((name) => name.replace(/\.json$/, ''))
+const recordings = JSON.parse(
+  await readFile(new URL(`recordings/${LAST_RELEASE}.json`, import.meta.url), 'utf8'),
+) as readonly Recording[]
 const samples = await wireSamples()
 
-describe.each(versions)('messages of version %s', async (version) => {
-  const recordings = JSON.parse(
-    await readFile(new URL(`${version}.json`, folder), 'utf8'),
-  ) as readonly Recording[]
-
-  it.each(recordings)('$name means the same today', ({ name, bytes, meaning }) => {
+describe(`messages of ${LAST_RELEASE}`, () => {
+  it.each(recordings)('$name means the same today', async ({ name, bytes, meaning }) => {
     const sample = samples.find((candidate) => candidate.name === name)
-    expect(plain(sample?.decode(new Uint8Array(Buffer.from(bytes, 'hex'))))).toMatchObject(
+    expect(plain(await sample?.decode(new Uint8Array(Buffer.from(bytes, 'hex'))))).toMatchObject(
       meaning as object,
     )
   })

@@ -106,7 +106,7 @@ export function configureRemove(command: Command, context: CliContext): void {
 
 /** Returns the step that continues a rotation, wherever it was interrupted. Null with one key. */
 function nextRotationStep(view: KeysView): string | null {
-  const { fingerprints, retired = [], unused = [] } = view
+  const { fingerprints, retired, unused } = view
   const [inUse = '', ...others] = fingerprints
   const fresh = unused.at(-1)
   if (fresh !== undefined) return `Replace ${inUse} on all members: rdb keys:use ${fresh}`

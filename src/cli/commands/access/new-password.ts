@@ -1,9 +1,11 @@
 /** Reads the password of a user: from a file, from stdin, or from a terminal without echo. */
+import { raceSignal } from 'race-signal'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
+import { decodeSettings } from '../../../base/files/settings-text.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 
 /** PostgreSQL clients do not send longer passwords. */
@@ -37,8 +39,9 @@ export async function readNewPassword(
 
 async function readPasswordFile(path: string): Promise<string> {
   try {
-    return await readFile(path, 'utf8')
+    return decodeSettings(await readFile(path), path, 'ERR_OPTION_INVALID')
   } catch (error) {
+    if (error instanceof MeshError) throw error
     throw new MeshError(
       'ERR_OPTION_INVALID',
       `cannot read the file of --password-file: ${errorMessage(error)}`,
@@ -75,11 +78,7 @@ async function readHidden(
     },
   })
   const lines = createInterface({ input: process.stdin, output, terminal: true, historySize: 0 })
-  const { promise, resolve: answer, reject } = Promise.withResolvers<string>()
-  const handleAbort = (): void => {
-    reject(signal.reason as Error)
-  }
-  signal.addEventListener('abort', handleAbort)
+  const { promise, resolve: answer } = Promise.withResolvers<string>()
   lines.once('line', answer)
   lines.once('close', () => {
     answer('')
@@ -89,9 +88,8 @@ async function readHidden(
   // Prompt last: the terminal echoes typed characters until readline has turned echo off.
   await stderr.write(question)
   try {
-    return await promise
+    return await raceSignal(promise, signal)
   } finally {
-    signal.removeEventListener('abort', handleAbort)
     lines.close()
     await stderr.write('\n')
   }

@@ -59,7 +59,7 @@ function peersText(view: PeersView, output: TextOutput): string {
 }
 
 /** Lists the restricted permissions. Empty if admitted peers may do everything. */
-function permissionsText({ permissions = [] }: PeersView): string {
+function permissionsText({ permissions }: PeersView): string {
   return permissions
     .filter(({ allowed }) => allowed !== 'all')
     .map(({ action, type, allowed }) => {

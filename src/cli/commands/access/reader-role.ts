@@ -9,7 +9,7 @@ export const READER_ROLE_REMEDY =
 /** Prints the note for a new read-only client, unless the local node has only other databases. */
 export async function noteReaderRole(node: LocalNode, { stderr }: CliContext): Promise<void> {
   try {
-    const { databases, listedServers = [] } = await node.ask('status')
+    const { databases, listedServers } = await node.ask('status')
     if (
       listedServers.length === 0 &&
       databases.length > 0 &&

@@ -77,7 +77,7 @@ export function configureTokensList(command: Command, context: CliContext): void
 export function configureTokensRemove(command: Command, context: CliContext): void {
   command.argument('<name>', 'name of the client').option('--json', 'print JSON')
   nodeCommand(command, context, {
-    notes: `The token is refused at once, and its browser sessions end. Without any token, users of the node's host may send HTTP requests without one.`,
+    notes: `The token is refused at once, and its browser sessions end. Without any token, only the Unix user of the node gets in.`,
     examples: ['rdb tokens:remove grafana'],
     run: async (node, { json }: ViewFlags, name: string) => {
       const tokens = await loadHttpTokens(node.dataDir)
@@ -100,10 +100,6 @@ export function configureTokensRemove(command: Command, context: CliContext): vo
         )
       }
       if (json === true) await context.stdout.write(jsonText({ name, tokensLeft: others.length }))
-      if (others.length === 0)
-        await context.stderr.write(
-          `note: ${name} was the last token. Unless http.tokenFile or http.requireToken is set, every user of this host may now read and write over HTTP without one. To prevent it, create another: rdb tokens:add NAME\n`,
-        )
     },
   })
 }

@@ -19,9 +19,6 @@ import type { LocalNode } from '../../local-node.ts'
 import { repeated } from '../../flag-values.ts'
 import { noteReaderRole } from './reader-role.ts'
 import { MONITOR_FLAG, type Rights, rightsTable, rightsText } from './rights.ts'
-import type { NodeStatusView } from '../../../node/status-view.ts'
-import { loadHttpTokens } from '../../../servers/access/tokens/tokens-file.ts'
-import { OPEN_HTTP_REMEDY, OPEN_HTTP_RISK } from './open-http.ts'
 
 interface AddFlags extends ViewFlags, PasswordFlags {
   readonly readOnly?: true
@@ -63,9 +60,8 @@ export function configureUsersAdd(command: Command, context: CliContext): void {
       await change(node, { action: 'add', name, access }, { flags, context, done })
       if (isFirst)
         await context.stderr.write(
-          `note: ${name} is the first user. From now on PostgreSQL clients need a name and a password, also on this host.\n`,
+          `note: ${name} is the first user. From now on all PostgreSQL clients need a name and a password, also those of the node's own Unix user.\n`,
         )
-      await noteOpenHttp(node, context)
       if (readOnly === true) await noteReaderRole(node, context)
     },
   })
@@ -88,7 +84,7 @@ export function configureUsersPassword(command: Command, context: CliContext): v
 export function configureUsersRemove(command: Command, context: CliContext): void {
   command.argument('<name>', 'name of the user').option('--json', 'print JSON')
   nodeCommand(command, context, {
-    notes: `Ends the user's sessions. Without any user, PostgreSQL clients on a node's own host need no password.`,
+    notes: `Ends the user's sessions. Without any user, only a node's own Unix user gets in without a password.`,
     examples: ['rdb users:remove ann'],
     run: async (node, flags: ViewFlags, name: string) => {
       checkNames(name, [])
@@ -96,7 +92,7 @@ export function configureUsersRemove(command: Command, context: CliContext): voi
       await change(node, { action: 'remove', name }, { flags, context, done })
       if (presentUsers(await loadUsers(node.dataDir)).length === 0)
         await context.stderr.write(
-          `note: ${name} was the last user. PostgreSQL clients on a node's own host need no password any more and may read and write. To prevent it, create another: rdb users:add NAME\n`,
+          `note: ${name} was the last user. Each node's own Unix user now needs no password at the PostgreSQL port.\n`,
         )
     },
   })
@@ -125,22 +121,6 @@ async function noteUnserved(
     if (error.code !== 'ERR_DATABASE_UNKNOWN') throw error
     await stderr.write(`note: ${error.message}\n`)
   }
-}
-
-/** Warns that users do not protect HTTP, unless the local node is known to require a token. */
-async function noteOpenHttp(node: LocalNode, { stderr }: CliContext): Promise<void> {
-  let status: NodeStatusView | null = null
-  try {
-    status = await node.ask('status')
-  } catch (error) {
-    if (!(error instanceof MeshError && error.code === 'ERR_NO_NODE')) throw error
-  }
-  if (status?.http === null) return
-  const isOpen = status?.isHttpOpen
-  // The options of a node that is older or not running are unknown here.
-  if (!(isOpen ?? (await loadHttpTokens(node.dataDir)).length === 0)) return
-  const state = isOpen === true ? 'HTTP is still open' : 'HTTP is open unless an option closes it'
-  await stderr.write(`note: ${state}: ${OPEN_HTTP_RISK}. ${OPEN_HTTP_REMEDY}\n`)
 }
 
 function addPasswordOptions(command: Command): Command {

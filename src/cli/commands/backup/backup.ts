@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { isAbsolute, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
+import { isDataFolderLocked } from '../../../base/files/data-folder.ts'
 import { fieldsOf } from '../../../base/json-fields.ts'
 import { path } from '../../../base/options/forms.ts'
 import { softwareVersion } from '../../../base/version.ts'
@@ -27,10 +28,10 @@ export function configureBackup(command: Command, context: CliContext): void {
   command
     .argument('<file>', 'the tar archive to write; replaces an earlier backup of this node')
     .option('--no-history', 'leave out the recorded measurements, events and slow queries')
-    .option('--no-databases', 'leave out the DuckDB databases of the data folder')
+    .option('--no-databases', 'leave out the DuckDB databases')
     .option('--json', 'print JSON')
   nodeCommand(command, context, {
-    notes: `Saves identity, keys, users, tokens, peer lists, settings, history and the DuckDB databases in the data folder, whether the node runs or not. It names each database that it lacks, such as one elsewhere, or that is stale because its writes have moved. Keep the file as secret as the cluster key.`,
+    notes: `Saves identity, keys, users, tokens, peer lists, settings, history, every DuckDB primary and the other DuckDB files in the data folder, whether the node runs or not. It fails if it cannot save a primary. It names each other database that it lacks, or that is stale because its writes have moved. Keep the file as secret as the cluster key.`,
     examples: [
       'rdb backup db1.tar',
       'rdb backup db1.tar --no-history --data-dir /var/lib/reedbase',
@@ -40,9 +41,26 @@ export function configureBackup(command: Command, context: CliContext): void {
       const { stdout, stderr } = context
       const { writeBackup } = await import('../../../node/backup/backup.ts')
       const configured = await configuredIn(dataDir, context)
+      const served = await servedBy(node, configured.knownDatabases, context)
+      // Only the node knows the databases that were registered without being saved.
+      if (served === null && flags.databases && (await isDataFolderLocked(dataDir)))
+        throw new MeshError(
+          'ERR_BACKUP_FILE',
+          `the node on ${dataDir} does not say which databases it serves`,
+          {
+            nextStep:
+              'Run the command again when it answers or has stopped, or pass --no-databases.',
+          },
+        )
+      if (served === null && configured.problem !== null && flags.databases)
+        throw new MeshError(
+          'ERR_BACKUP_FILE',
+          `the node's databases are unknown, because its options are invalid: ${configured.problem}`,
+          { nextStep: 'Correct the options, or pass --no-databases.' },
+        )
       const view = await writeBackup({
         ...configured,
-        knownDatabases: await withServed(node, configured.knownDatabases, context),
+        knownDatabases: served ?? configured.knownDatabases,
         dataDir,
         file: resolve(context.cwd, file),
         withHistory: flags.history,
@@ -83,21 +101,22 @@ export function configureBackup(command: Command, context: CliContext): void {
   })
 }
 
-/** Adds what the running node knows. A node that does not answer does not prevent a backup. */
-async function withServed(
+/** Adds what the running node knows. Returns null if no node answers. */
+async function servedBy(
   node: LocalNode,
   configured: readonly KnownDatabase[],
   { stderr }: CliContext,
-): Promise<readonly KnownDatabase[]> {
+): Promise<readonly KnownDatabase[] | null> {
   try {
     const [status, views] = await Promise.all([node.ask('status'), node.ask('databases')])
-    const served = status.databases.map(({ name, replication }): KnownDatabase => {
+    const served = status.databases.map(({ name, role, replication }): KnownDatabase => {
       // A follower reports the folder of its fetched files, also if it has a file of its own.
       const named = replication?.part === 'follower' ? configured : views
       const location = named.find((one) => one.name === name)?.path ?? ''
       return {
         name,
         path: isAbsolute(location) ? location : null,
+        isPrimary: role === 'primary' || replication?.part === 'source',
         ...(replication?.part === 'source' && { isInUse: replication.activity === 'serving' }),
       }
     })
@@ -108,7 +127,7 @@ async function withServed(
       await stderr.write(
         `note: The node does not say which databases it serves: ${error.message}\n`,
       )
-    return configured
+    return null
   }
 }
 
@@ -125,6 +144,7 @@ async function exportServed(node: LocalNode, from: string, to: string): Promise<
       database: name,
       path: to,
       isLocal: true,
+      withDeleted: true,
     }))
       if (step.kind === 'done') return
     throw new MeshError('ERR_NO_NODE', 'the node closed the connection without an answer')
@@ -134,12 +154,15 @@ async function exportServed(node: LocalNode, from: string, to: string): Promise<
   })
 }
 
-/** Reads the options of the last start. Invalid options do not prevent a backup. */
+/** Reads the options of the last start. `problem` says why they are invalid. */
 export async function configuredIn(
   dataDir: string,
   { cwd, stderr }: CliContext,
 ): Promise<
-  Pick<BackupOptions, 'optionFiles' | 'databasePaths' | 'knownDatabases' | 'configPath' | 'cluster'>
+  Pick<
+    BackupOptions,
+    'optionFiles' | 'databasePaths' | 'knownDatabases' | 'configPath' | 'cluster'
+  > & { readonly problem: string | null }
 > {
   try {
     const last = await readStartFile(dataDir)
@@ -159,13 +182,14 @@ export async function configuredIn(
       .filter((one) => isAbsolute(one))
     const knownDatabases = options.databases
       .filter((one) => isAbsolute(one.path))
-      .map((one) => ({ name: one.name, path: one.path }))
+      .map((one) => ({ name: one.name, path: one.path, isPrimary: one.role === 'primary' }))
     return {
       optionFiles,
       databasePaths,
       knownDatabases,
       configPath: file,
       cluster: options.cluster,
+      problem: null,
     }
   } catch (error) {
     if (!(error instanceof MeshError)) throw error
@@ -178,6 +202,7 @@ export async function configuredIn(
       knownDatabases: [],
       configPath: null,
       cluster: null,
+      problem: error.message,
     }
   }
 }

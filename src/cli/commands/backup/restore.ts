@@ -74,6 +74,13 @@ export function configureRestore(command: Command, context: CliContext): void {
           (database) =>
             `This node was the primary of ${database}, but not at the time of the backup. Its file with the latest writes is now in ${join(replacedDir ?? '', 'copies', database, 'primary')}.`,
         ),
+        ...Object.entries(restored.outsideDatabases ?? {}).map(([path, name]) =>
+          restored.databases.includes(name)
+            ? `${path} is restored as ${join(restored.dataDir, name)}.`
+            : databases
+              ? `${path} is still there, and stays in use. To go back to the time of the backup, move it away and restore again.`
+              : null,
+        ),
         left.length === 0
           ? null
           : `The settings still name these files of the original folder. Correct them before the start: ${left.join(', ')}`,
@@ -90,13 +97,15 @@ export function configureRestore(command: Command, context: CliContext): void {
 
 /** Returns the restored databases configured at their old place, as by an outside file. */
 async function leftBehind(
-  { dataDir, origins = {} }: RestoreView,
+  { dataDir, databases, origins = {} }: RestoreView,
   context: CliContext,
 ): Promise<string[]> {
   const { databasePaths } = await configuredIn(dataDir, context)
   const realOf = (path: string): string => (existsSync(path) ? realpathSync(path) : path)
   return databasePaths.filter(
-    (path) => origins[path] !== undefined && realOf(path) !== realOf(join(dataDir, origins[path])),
+    (path) =>
+      databases.includes(origins[path] ?? '') &&
+      realOf(path) !== realOf(join(dataDir, origins[path] ?? '')),
   )
 }
 

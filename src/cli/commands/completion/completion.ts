@@ -112,7 +112,7 @@ function valueOf(flag: string, words: readonly string[]): string | undefined {
 async function databaseValues(node: LocalNode): Promise<Offer[]> {
   const announced = memberValues('databases', await node.ask('members'))
   const status = await node.ask('status').catch(() => null)
-  const names = new Set(status?.listedServers?.map(({ database }) => database))
+  const names = new Set(status?.listedServers.map(({ database }) => database))
   for (const { value } of announced) names.delete(value)
   return [...announced, ...[...names].map((value) => ({ value, meaning: 'on listed servers' }))]
 }

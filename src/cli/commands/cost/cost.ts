@@ -1,6 +1,6 @@
 /** `rdb cost`: bytes, query time and money of the whole mesh. */
 import type { Command } from 'commander'
-import { formatBytes } from '../../../base/byte-text.ts'
+import prettyBytes from 'pretty-bytes'
 import type { CostView } from '../../../monitoring/cost/views.ts'
 import { moneyText } from '../../../query-protocol/core/price-text.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
@@ -26,11 +26,11 @@ function costText(view: CostView, { stdout }: CliContext): string {
   const columns = (left: string[], right: string[]): TableColumn[] =>
     [...left, ...right].map((title) => ({ title, align: left.includes(title) ? 'left' : 'right' }))
   const traffic = rows.flatMap(({ database, kind, from, to, bytes, money }) =>
-    to === null ? [] : [[database ?? '(none)', kind, from, to, formatBytes(bytes), worth(money)]],
+    to === null ? [] : [[database ?? '(none)', kind, from, to, prettyBytes(bytes), worth(money)]],
   )
   const sums = [...databases, { ...total, database: '(all)' }].map((sum) => [
     sum.database ?? '(none)',
-    formatBytes(sum.crossBytes),
+    prettyBytes(sum.crossBytes),
     `${sum.seconds.toFixed(2)} s`,
     worth(sum.money),
     worth(sum.saved),

@@ -11,6 +11,10 @@ import { drawTable } from '../../output/table.ts'
 import { Progress } from '../../query/progress.ts'
 import { savedText } from './registry.ts'
 
+interface ExportFlags extends ViewFlags {
+  readonly withDeleted?: boolean
+}
+
 interface RecoverFlags extends ViewFlags {
   readonly at?: string
   readonly state?: string
@@ -20,36 +24,29 @@ export function configureExport(command: Command, context: CliContext): void {
   command
     .argument('<database>', 'a DuckDB database or data files, on any node')
     .argument('<path>', 'the new file or folder, on this host')
+    .option(
+      '--with-deleted',
+      'copy a DuckDB file as it is: faster, but with the bytes of deleted rows',
+    )
   viewCommand(command, context, {
-    notes: `The local node writes one committed state, with all that was written before the command, while queries and writes go on. It reads a follower if there is one. The path must not exist, and appears only when it is complete. If most of a DuckDB file is unused, the export leaves that space out.`,
+    notes: `The local node writes one committed state, with all that was written before the command, while queries and writes go on. It reads a follower if there is one. The path must not exist, and appears only when it is complete. A DuckDB file is rewritten without deleted rows and unused space.`,
     examples: ['rdb db:export sales backup.duckdb'],
-    look: (node, _flags: ViewFlags, database: string, path: string) =>
+    look: (node, { withDeleted = false }: ExportFlags, database: string, path: string) =>
       untilCopied(
         node.stream('database-export', {
           database,
           path: resolve(context.cwd, path),
           isLocal: false,
+          withDeleted,
         }),
         context,
       ),
-    text: ({
-      database,
-      path,
-      from,
-      sequence,
-      bytes,
-      isCurrent,
-      standIns = [],
-      compactionProblem,
-    }) => {
+    text: ({ database, path, from, sequence, bytes, isCurrent, standIns = [] }) => {
       const note = (text: string): string => `${context.stdout.style('yellow', 'note:')} ${text}\n`
       const stale = `That copy is not known to have the latest writes: see rdb db:nodes ${database}.`
       return [
         `Wrote state ${sequence} of ${database} from ${from} to ${path} (${formatBytes(bytes)}).\n`,
         isCurrent ? '' : note(stale),
-        compactionProblem === undefined
-          ? ''
-          : note(`The export is complete, but keeps its unused space: ${compactionProblem}`),
         ...standIns.map((file) => note(`${file} has no data: the source could not send it.`)),
       ].join('')
     },

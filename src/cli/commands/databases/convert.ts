@@ -11,7 +11,7 @@ export function configureConvert(command: Command, context: CliContext): void {
     .argument('<path>', 'a .duckdb file that no node serves at the moment')
     .option('--json', 'print JSON')
   addHelp(command, {
-    notes: `Changes the file in place. Foreign keys that were accepted with a warning are enforced afterwards; if a row violates one, nothing changes. DuckDB before 2.0 and nodes before 0.3.0 can no longer open the file, so keep a copy if you may go back. A primary with failover=auto or sync=1 refuses a changed file, so turn these off with rdb db:failover before you stop it.`,
+    notes: `Changes the file in place. Foreign keys that were accepted with a warning are enforced afterwards; if a row violates one, nothing changes. DuckDB before 2.0 can no longer open the file, so keep a copy if you may go back. A primary with failover=auto or sync=1 refuses a changed file, so turn these off with rdb db:failover before you stop it.`,
     examples: ['rdb db:convert /srv/shop.duckdb'],
   })
   command.action(async (given: string, { json }: { readonly json?: true }) => {

@@ -17,7 +17,7 @@ export function configureFailover(command: Command, context: CliContext): void {
     notes: `Without options, it shows the settings. It works at any node, and needs the primary and a quorum of voters. Coordination keeps a change, so it holds across restarts and wherever the writes move, until the settings of the node with role=primary are edited.`,
     examples: [
       'rdb db:failover sales',
-      'rdb db:failover sales --failover auto --sync 1',
+      'rdb db:failover sales --failover auto',
       'rdb db:failover sales --without-follower block',
     ],
     look: async (node, { failover, sync, withoutFollower }: Flags, database: string) => {

@@ -213,6 +213,7 @@ function routingView(
     strategy: known.strategy ?? undefined,
   }
   return {
+    shared: [],
     database,
     node: '',
     isServedHere: true,

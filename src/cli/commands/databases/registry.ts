@@ -196,7 +196,7 @@ export function configureUnregister(command: Command, context: CliContext): void
 export function addTakeoverOptions(command: Command): void {
   for (const [flags, help, choices] of [
     ['--failover <mode>', 'auto: a follower takes over when this primary dies', ['auto', 'manual']],
-    ['--sync <n>', '1: a write is acknowledged once a follower has it on disk', ['0', '1']],
+    ['--sync <n>', "1: writes wait for a follower's disk; implied by --failover auto", ['0', '1']],
     ['--without-follower <mode>', 'what writes do while --sync 1 has none', ['continue', 'block']],
   ] as const)
     command.addOption(new Option(flags, help).choices(choices))

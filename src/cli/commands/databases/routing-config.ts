@@ -148,11 +148,7 @@ function changeOf(flags: Flags): RoutingChange | null {
 function routingText(view: RoutingConfigView, output: TextOutput): string {
   const { database, node, isServedHere, file } = view
   const source = (key: RoutingConfigView['own'][number]): string =>
-    view.own.includes(key)
-      ? 'its own'
-      : view.shared?.includes(key) === true
-        ? "the mesh's"
-        : "the node's"
+    view.own.includes(key) ? 'its own' : view.shared.includes(key) ? "the mesh's" : "the node's"
   const others = view.servers.filter((name) => name !== node).join(', ')
   const served = others === '' ? '' : `; ${isServedHere ? 'also served' : 'served'} by ${others}`
   const fields = drawFields(

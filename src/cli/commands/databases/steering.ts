@@ -1,6 +1,6 @@
 /** `rdb db:pause`, `rdb db:resume` and `rdb clients:end`. */
+import { answerOf } from '../queries/transactions.ts'
 import type { Command } from 'commander'
-import { MeshError } from '../../../base/errors.ts'
 import type { ClientView } from '../../../monitoring/clients/views.ts'
 import type { PauseOutcome, PendingNode } from '../../../servers/postgres/steering/control.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
@@ -28,7 +28,7 @@ export function configurePause(command: Command, context: CliContext): void {
     look: (node, flags: PauseFlags, database: string) => {
       const forMs = durationFlag('--for', flags.for, { minMs: 1_000 })
       const timeoutMs = durationFlag('--timeout', flags.timeout)
-      return outcomeOf(node.stream('database-pause', { database, forMs, timeoutMs }))
+      return answerOf(node.stream('database-pause', { database, forMs, timeoutMs }))
     },
     text: (outcome) =>
       outcomeText(
@@ -47,7 +47,7 @@ export function configureResume(command: Command, context: CliContext): void {
     notes: `Each node lets its clients go on once it reaches the primary, at the latest after 10 s. ${PERMISSION}`,
     examples: ['rdb db:resume shop'],
     look: (node, _flags: ViewFlags, database: string) =>
-      outcomeOf(node.stream('database-resume', { database })),
+      answerOf(node.stream('database-resume', { database })),
     text: (outcome) =>
       outcomeText(
         outcome,
@@ -67,11 +67,6 @@ export function configureEndClient(command: Command, context: CliContext): void 
     look: (node, _flags: ViewFlags, id: string) => node.ask('client-end', { id }),
     text: (client) => `Ended ${clientText(client)} at ${client.node}.\n`,
   })
-}
-
-async function outcomeOf(stream: AsyncIterable<PauseOutcome>): Promise<PauseOutcome> {
-  for await (const outcome of stream) return outcome
-  throw new MeshError('ERR_NO_NODE', 'the node closed the connection without an answer')
 }
 
 function exitCode({ pending }: PauseOutcome): number {

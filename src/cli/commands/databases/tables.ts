@@ -70,7 +70,7 @@ export async function readReports(
   let isServedHere: boolean
   try {
     reports = await ask()
-    const { listedServers = [] } = await node.ask('status')
+    const { listedServers } = await node.ask('status')
     isServedHere = !listedServers.some((server) => server.database === database)
   } catch (error) {
     if (!(error instanceof MeshError && error.code === 'ERR_NOT_SERVING')) throw error

@@ -26,7 +26,7 @@ const ADVICE: Readonly<Record<Deployment, Advice>> = {
   container: {
     quota: 'Run its container without --cpus.',
     right: 'Run its container with --ulimit nice=30.',
-    share: 'Give its container more of the host, for example with --cpu-shares 4096.',
+    share: 'Give its container more of the host, for example with --cpu-shares 10240.',
   },
   systemd: {
     quota: 'Remove CPUQuota= from its unit and its slice.',
@@ -46,7 +46,7 @@ export async function cpuWaitFindings(node: LocalNode): Promise<Finding[]> {
   try {
     return judgeCpuWait(await node.ask('cpu-wait'))
   } catch (error) {
-    // Other checks report a node that does not answer, and one of an earlier version.
+    // Other checks report a node that does not answer.
     if (!(error instanceof MeshError) || node.signal.aborted) throw error
     return []
   }

@@ -4,7 +4,8 @@ import type { Command } from 'commander'
 import { versionText } from '../../../base/core/version-text.ts'
 import type { StartFile } from '../../../node/restarts/start-file.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { NodeOptions, OptionSources } from '../../../node/config/options.ts'
+import type { NodeOptions } from '../../../node/config/options.ts'
+import type { OptionSources } from '../../../node/config/sources.ts'
 import { CONFIG_ENV } from '../../../node/config/table.ts'
 import { softwareBuild, softwareVersion } from '../../../base/version.ts'
 import { dataDirOf, viewCommand, type ViewFlags } from '../../command.ts'
@@ -12,7 +13,7 @@ import type { CliContext, TextOutput } from '../../context.ts'
 import { cpuWaitFindings } from './cpu-wait-check.ts'
 import { fail, type Finding, type Level, ok } from './finding.ts'
 import type { NodesView } from '../../../databases/views.ts'
-import { tunnelFindings } from './read-checks.ts'
+import { farPrimaryFindings, tunnelFindings } from './read-checks.ts'
 import type { MeshAnswers } from './mesh-checks.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { counted, wrapWords } from '../../output/format.ts'
@@ -101,12 +102,6 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
         : await network.networkFindings({ ...options, dataDir })),
     ...folder.unmergedFindings(dataDir),
     ...(await folder.leftCopyFindings(dataDir, served)),
-    ...(options === null
-      ? []
-      : await access.httpAccessFindings(
-          { ...options, dataDir },
-          state.isAnswering ? node.at(dataDir) : null,
-        )),
     ...(options === null ? [] : await access.readerRoleFindings({ ...options, dataDir })),
     ...sockets.socketFindings(options?.databases ?? []),
     host.yearFinding(context.wallMs()),
@@ -128,7 +123,7 @@ async function servedNames(
   const { loadMeshSettings } = await import('../../../node/mesh-settings/settings-file.ts')
   try {
     if (isAnswering) {
-      const { databases, listedServers = [] } = await node.ask('status')
+      const { databases, listedServers } = await node.ask('status')
       return [...databases.map(({ name }) => name), ...listedServers.map((one) => one.database)]
     }
     if (options === null) return null
@@ -255,11 +250,7 @@ async function meshFindings(node: LocalNode, options: NodeOptions | null): Promi
       node.ask('databases'),
       node.ask('keys-list', { mesh: true }),
       node.ask('reachability', { mesh: true }),
-      node.ask('path-checks').catch((error: unknown) => {
-        // A node before version 0.5 lacks the method. The check of versions reports that node.
-        if (error instanceof MeshError && error.code === 'ERR_PROTOCOL') return []
-        throw error
-      }),
+      node.ask('path-checks'),
     ])
     answers = { status, members, databases, keys, reachability, pathChecks }
     views = []
@@ -283,6 +274,7 @@ async function meshFindings(node: LocalNode, options: NodeOptions | null): Promi
     ...(lost === null ? [] : [lost]),
     ...checks.meshFindings(answers, { version }),
     ...tunnelFindings(views, answers.status),
+    ...farPrimaryFindings(views),
     ...(await seedPacketFindings(seeds)),
   ]
 }

@@ -28,10 +28,6 @@ import {
   peerSettingsFindings,
 } from './read-checks.ts'
 import { recoveryNote } from '../../../mesh/load/core/overload-text.ts'
-import {
-  ignoredRoleText,
-  SERVER_ROLES_REMEDY,
-} from '../../../servers/postgres/login/role-warnings.ts'
 
 /** Network delay alone can explain a smaller clock difference. */
 const skewMsNoted = 2_000
@@ -60,9 +56,6 @@ export function meshFindings(
     ...outageFindings(answers),
     ...longReadFindings(answers),
     ...peerSettingsFindings(status, answers.databases),
-    ...(status.ignoredRoles ?? [])
-      .slice(0, listedMax)
-      .map((role) => warn('databases', ignoredRoleText(role), SERVER_ROLES_REMEDY)),
     versionFinding(up),
     ...clockFindings(members),
     ...keyFindings(keys),
@@ -148,7 +141,7 @@ function nodeFindings(
     ...alertFindings(status),
     ...settingFindings(status),
     ...primaryFindings(members),
-    ...(status.refusedPrimaries ?? []).map(({ database, node, isSource, reason, nextStep }) =>
+    ...status.refusedPrimaries.map(({ database, node, isSource, reason, nextStep }) =>
       fail(
         'databases',
         isSource === true
@@ -243,7 +236,7 @@ function copyFinding({
 
 /** Leaves out servers that are down or avoided, and second primaries: they have other findings. */
 function serverFindings(status: NodeStatusView): Finding[] {
-  const { listedServers = [], refusedPrimaries = [] } = status
+  const { listedServers, refusedPrimaries } = status
   return listedServers.flatMap(({ database, name, role, ready, lagMs, statusReason, nextStep }) => {
     if (!ready || refusedPrimaries.some((one) => one.database === database && one.node === name))
       return []
@@ -298,13 +291,6 @@ function versionFinding(up: readonly MemberView[]): Finding {
           listedMax,
         )
       : null
-  const wire = different(({ record }) => record.wireVersion)
-  if (wire !== null)
-    return warn(
-      'versions',
-      `members use different protocol versions: ${wire}`,
-      'Upgrade all of them to the newer version, one by one.',
-    )
   const software = different(({ record }) =>
     versionText(record.softwareVersion, record.softwareBuild),
   )

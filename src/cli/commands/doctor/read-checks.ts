@@ -29,6 +29,21 @@ export function tunnelFindings(
   })
 }
 
+/** Reports the databases whose reads wait for a distant primary, to see every commit. */
+export function farPrimaryFindings(
+  views: ReadonlyArray<Pick<NodesView, 'database' | 'reads'>>,
+): Finding[] {
+  return views.flatMap(({ database, reads }) =>
+    reads?.questionMs === undefined
+      ? []
+      : warn(
+          'databases',
+          `reads of ${database} first wait ${Math.round(reads.questionMs)} ms for the distant primary, so that they see every commit`,
+          `If they need only see this node's own writes, give ${database} the setting consistency=node here.`,
+        ),
+  )
+}
+
 /** Reports an overload by reads that are too cheap to forward, also for a while after its end. */
 export function cheapReadsFinding({ cheapReads }: NodeStatusView): Finding | null {
   const overload = cheapReads?.overload ?? null

@@ -78,9 +78,7 @@ export function membersTable(
       title: 'RTT',
       align: 'right',
       priority: 6,
-      // Nodes before 0.7 report no distance.
-      text: ({ local, latency }) =>
-        local ? '–' : formatLatency(latency?.distanceMs ?? latency?.smoothedMs ?? null),
+      text: ({ local, latency }) => (local ? '–' : formatLatency(latency?.distanceMs ?? null)),
     },
     {
       title: 'Databases',

@@ -1,4 +1,5 @@
 /** Reads the body of a message from an argument or from stdin, without altering it. */
+import { parseJson } from '../../../base/json-fields.ts'
 import { isUtf8 } from 'node:buffer'
 import { MeshError } from '../../../base/errors.ts'
 import type { CliContext } from '../../context.ts'
@@ -18,11 +19,7 @@ export async function readBody(
   if (!isUtf8(bytes)) return bytes
   const text = bytes.toString('utf8')
   if (isText === true || !/^\s*[[{]/.test(text)) return text
-  try {
-    JSON.parse(text)
-  } catch {
-    return text
-  }
+  if (parseJson(text) === undefined) return text
   return JSON.parse(text, refuseChangedNumber) as unknown
 }
 

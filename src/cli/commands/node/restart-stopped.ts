@@ -58,7 +58,7 @@ export async function findRunningOrStopped(
 
 /** Lists the unused data folders whose node last ran under this name. */
 async function stoppedFolders(name: string, context: SearchContext): Promise<string[]> {
-  // Earlier versions have not registered their folders.
+  // The default folder may be unregistered, for example after a restore.
   const paths = [dataDirOf({}, context), ...(await startedFolders(context.env))]
   const folders = new Set(
     paths.filter((path) => existsSync(path)).map((path) => realpathSync(path)),

@@ -15,6 +15,7 @@ import { listed } from '../../output/format.ts'
 import { listedDatabases, serverProblems } from '../../output/servers-text.ts'
 import { warnOfPackages, warnOfUrl } from '../../output/start-warnings.ts'
 import { showFetching } from '../databases/fetch-progress.ts'
+import { noteOwnerSecret } from './owner-note.ts'
 import { startInBackground } from './measurement.ts'
 
 const databasesShown = 5
@@ -41,6 +42,7 @@ export async function startBackground(
     const args = argsOf(flags, { withSecrets: true })
     await startInBackground(node, { args, env, cwd }, context)
     await warnOfPackages(context)
+    await noteOwnerSecret(dataDir, context)
     for (const { name, path } of entriesOf(options)) await warnOfUrl(name, path, context)
     const followed = options.databases.filter(({ follow }) => follow !== undefined)
     // A terminal has one line for the progress.
@@ -61,11 +63,11 @@ export async function startBackground(
     if (isJson) return await stdout.write(jsonText(status))
     const { name, http, pid } = status
     const isUp = (name: string): boolean =>
-      status.listedServers?.some(({ database, ready }) => database === name && ready) === true
+      status.listedServers.some(({ database, ready }) => database === name && ready)
     const served = own
       .filter(({ ready, problem }) => ready || !problem)
       .map((database) => database.name)
-      .concat(listedDatabases(status.listedServers?.filter(({ database }) => isUp(database))))
+      .concat(listedDatabases(status.listedServers.filter(({ database }) => isUp(database))))
     const what = served.length === 0 ? 'runs' : `serves ${listed(served, databasesShown)}`
     await stdout.write(
       `${name} ${what} in the background (process ${pid}, log ${dataDir}/${nodeLogName}).\n${http === null ? '' : `Dashboard: ${http}\n`}`,

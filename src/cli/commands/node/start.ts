@@ -7,7 +7,8 @@ import {
   OPTION_TABLE,
   type Option as NodeOption,
 } from '../../../node/config/table.ts'
-import type { OptionSources } from '../../../node/config/options.ts'
+import type { OptionSources } from '../../../node/config/sources.ts'
+import { RETIRED_FLAGS } from '../../../node/config/retired/options.ts'
 import type { StartFile } from '../../../node/restarts/start-file.ts'
 import type { Log } from '../../../base/log.ts'
 import { addHelp } from '../../command.ts'
@@ -65,6 +66,7 @@ export function configureStart(command: Command, context: CliContext): void {
 
 function addStartOptions(command: Command): void {
   for (const option of startOptions()) command.addOption(option)
+  for (const { declaration } of RETIRED_FLAGS) command.addOption(new Option(declaration).hideHelp())
 }
 
 /** Creates the flags of all options of a node. */
@@ -114,7 +116,8 @@ function addHelpAll(command: Command): void {
 export function flagValues(command: Command): Record<string, unknown> {
   const values = command.opts<Record<string, unknown>>()
   const given: Record<string, unknown> = { config: values['config'] }
-  for (const { key, flag } of OPTION_TABLE) given[key] = values[new Option(flag).attributeName()]
+  for (const { key, flag } of [...OPTION_TABLE, ...RETIRED_FLAGS])
+    given[key] = values[new Option(flag).attributeName()]
   return given
 }
 
@@ -181,9 +184,8 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     import('../../../node/restarts/start-file.ts'),
     import('../../node-process/new-folder.ts'),
   ])
-  const sources = { flags, env, cwd, defaultName }
-  const configuration = loadNodeConfiguration(sources)
-  const { options } = configuration
+  const configuration = loadNodeConfiguration({ flags, env, cwd, defaultName })
+  const { options, sources } = configuration
   const removeNewFolder = undoOfNewFolder(options.dataDir)
   const copy = logFileOf(options.dataDir) === null ? new LogCopy(options.dataDir) : null
   const log = await createLogger({
@@ -230,6 +232,8 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     const watched = manager.whileWorking(starting, serviceLimitsMs.start)
     const node = await unlessStuck(watched, signals.first, { log, context })
     copy?.start(log)
+    // The output of a start in the background is its log, which must hold no secret.
+    if (copy !== null) await (await import('./owner-note.ts')).noteOwnerSecret(dataDir, context)
     raisePriority(systemClock)
     reloadOnHangUp(node, log, context)
     await manager.ready(`${options.name} serves ${counted(options.databases.length, 'database')}`)

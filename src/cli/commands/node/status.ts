@@ -1,11 +1,9 @@
 /** `rdb status`: the members and databases, then the local node's health, process and counters. */
 import type { Command } from 'commander'
-import { MeshError } from '../../../base/errors.ts'
 import { versionText } from '../../../base/core/version-text.ts'
 import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { RollingRestartView } from '../../../node/restarts/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
-import type { LocalNode } from '../../local-node.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import {
   counted,
@@ -39,7 +37,7 @@ export function configureStatus(command: Command, context: CliContext): void {
     examples: ['rdb status', 'rdb status --watch', 'rdb status --json | jq .counters'],
     look: async (node, { json }: ViewFlags): Promise<ShownStatus> => {
       const status = await node.ask('status')
-      return json === true ? status : { ...status, outages: await askOutages(node) }
+      return json === true ? status : { ...status, outages: await node.ask('outages') }
     },
     text: (status) =>
       drawFields(
@@ -47,16 +45,6 @@ export function configureStatus(command: Command, context: CliContext): void {
         context.stdout,
       ),
   })
-}
-
-async function askOutages(node: LocalNode): Promise<readonly string[]> {
-  try {
-    return await node.ask('outages')
-  } catch (error) {
-    // A node before version 0.9 lacks the method.
-    if (error instanceof MeshError && error.code === 'ERR_PROTOCOL') return []
-    throw error
-  }
 }
 
 function nodeFields(status: ShownStatus, output: TextOutput): Field[] {
@@ -102,7 +90,7 @@ function nodeFields(status: ShownStatus, output: TextOutput): Field[] {
     ...status.databases.flatMap(({ name: database, replication }): Field[] =>
       replication?.archive ? [['Archive', `${database}: ${archiveText(replication.archive)}`]] : [],
     ),
-    ...(status.pauses ?? []).map(({ database, untilWallMs, waiting }): Field => [
+    ...status.pauses.map(({ database, untilWallMs, waiting }): Field => [
       'Paused',
       `${output.style('yellow', database)} until ${formatTime(untilWallMs)}, ${waiting} waiting here; end it with rdb db:resume ${database}`,
     ]),

@@ -1,3 +1,4 @@
+import { parseJson } from '../../../base/json-fields.ts'
 import {
   typed,
   type PlainValue,
@@ -27,13 +28,10 @@ function untyped(text: string): QueryValue {
     const value = Number(text)
     return Number.isSafeInteger(value) ? value : BigInt(text)
   }
-  let parsed: unknown
-  try {
-    parsed = JSON.parse(text)
-  } catch {
-    return text
-  }
-  return typeof parsed === 'object' && parsed !== null ? text : (parsed as QueryValue)
+  const parsed = parseJson(text)
+  return parsed === undefined || (typeof parsed === 'object' && parsed !== null)
+    ? text
+    : (parsed as QueryValue)
 }
 
 /** Type names of DuckDB and PostgreSQL. */

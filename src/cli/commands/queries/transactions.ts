@@ -60,7 +60,7 @@ export function configureResolve(command: Command, context: CliContext): void {
   })
 }
 
-async function answerOf<T>(stream: AsyncIterable<T>): Promise<T> {
+export async function answerOf<T>(stream: AsyncIterable<T>): Promise<T> {
   for await (const answer of stream) return answer
   throw new MeshError('ERR_NO_NODE', 'the node closed the connection without an answer')
 }

@@ -71,7 +71,7 @@ export interface TopSample {
 
 export function toSnapshot(sample: TopSample, before: TopSample | null): TopSnapshot {
   const { status, members, atWallMs } = sample
-  const { name, version, build = null, uptimeMs, http, quorum, partition } = status
+  const { name, version, build, uptimeMs, http, quorum, partition } = status
   const nodes = members.filter(isExpected).map((member) => toNode(member, members))
   return {
     atWallMs,
@@ -125,8 +125,7 @@ function toNode(member: MemberView, members: readonly MemberView[]): TopNode {
     inFlight: load?.inFlight ?? null,
     overloaded: load?.overloaded ?? false,
     drill: load?.drill ?? false,
-    // Nodes before 0.7 report no distance.
-    latencyMs: measured?.distanceMs ?? measured?.smoothedMs ?? null,
+    latencyMs: measured?.distanceMs ?? null,
     p99Ms: measured?.p99Ms ?? null,
     lossPercent: measured === null ? null : measured.lossRatio * 100,
     place: `${record.datacenter}/${record.rack}`,
@@ -135,8 +134,6 @@ function toNode(member: MemberView, members: readonly MemberView[]): TopNode {
 }
 
 const localCounters = ['queriesLocal', 'queriesLocalOverloaded']
-/** Older nodes have only these, which also count attempts that were repeated. */
-const failureCounters = ['queriesRefused', 'queryServerFailed', 'queryServerTimedOut']
 
 /** Returns the rates between two samples, or null if the node restarted in between. */
 function ratesBetween(before: TopSample, after: TopSample): TopRates | null {
@@ -151,8 +148,7 @@ function ratesBetween(before: TopSample, after: TopSample): TopRates | null {
     local: rate(...localCounters),
     forwarded: rate('queriesForwarded'),
     forPeers: rate('queriesServedForPeers'),
-    failed:
-      'queryLogFailed' in after.status.counters ? rate('queryLogFailed') : rate(...failureCounters),
+    failed: rate('queryLogFailed'),
     datagrams: rate('datagramsSent', 'datagramsReceived'),
     datagramBytes: rate('datagramsSentBytes', 'datagramsReceivedBytes'),
   }
@@ -160,7 +156,7 @@ function ratesBetween(before: TopSample, after: TopSample): TopRates | null {
 
 function attentionTo(status: NodeStatusView, nodes: readonly TopNode[]): string[] {
   const { quorum, partition, localHealth, databases, nameConflict, alerts } = status
-  const servers = (status.listedServers ?? []).map((server) => ({
+  const servers = status.listedServers.map((server) => ({
     ...server,
     name: `${server.database} at ${server.name}`,
   }))

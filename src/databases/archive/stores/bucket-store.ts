@@ -3,10 +3,10 @@ import { createHash, getFips, randomBytes } from 'node:crypto'
 import { extname } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { PutObjectRequest, S3, S3ServiceException } from '@aws-sdk/client-s3'
+import { raceSignal } from 'race-signal'
 import { anySignal } from '../../../base/any-signal.ts'
 import { keptPath } from '../../../base/builds/kept-build.ts'
 import { toMeshError } from '../../../base/errors.ts'
-import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { StoreError } from '../archive-error.ts'
 import { BUCKET_URL } from '../options.ts'
 import type { ObjectStore } from './object-store.ts'
@@ -194,8 +194,8 @@ class BucketStore implements ObjectStore {
     const abortSignal = anySignal([this.#signal, late.signal])
     try {
       const place = { Bucket, Key: `${prefix}/${key}`.slice(1) }
-      await unlessAborted(this.#renewKeys(), abortSignal)
-      return await unlessAborted(send(place, { abortSignal }), abortSignal)
+      await raceSignal(this.#renewKeys(), abortSignal)
+      return await raceSignal(send(place, { abortSignal }), abortSignal)
     } catch (error) {
       this.#signal.throwIfAborted()
       this.#keysDueMs = 0

@@ -1,14 +1,13 @@
 /** Objects as files, for example on a network drive. */
 import { randomBytes } from 'node:crypto'
-import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { raceSignal } from 'race-signal'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { ignoreMissing, syncFolder, writeFileAtomically } from '../../../base/files/atomic-write.ts'
 import { isDiskFull } from '../../../base/files/full-disk.ts'
 import { handleAbandoned } from '../../../base/process/abandoned-work.ts'
-import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { StoreError } from '../archive-error.ts'
-import { missingMount } from './missing-mount.ts'
 import type { ObjectStore } from './object-store.ts'
 
 export class FolderStore implements ObjectStore {
@@ -46,6 +45,7 @@ export class FolderStore implements ObjectStore {
 
   makeFolder(folder: string): Promise<void> {
     return this.#call(folder, async (path) => {
+      await checkParent(this.url)
       const firstMade = await mkdir(path, { recursive: true, mode: 0o700 })
       if (firstMade === undefined) return
       for (let made = path; made.length >= firstMade.length; made = dirname(made))
@@ -54,21 +54,11 @@ export class FolderStore implements ObjectStore {
   }
 
   async check(): Promise<string[]> {
-    const notes: string[] = []
     const key = `check.${randomBytes(6).toString('hex')}`
-    await this.#call('', async (path) => {
-      const point = await missingMount(path)
-      if (point === null) return
-      const problem = `${point} is in /etc/fstab, but is not mounted`
-      // An archive that has begun on the local disk is better than none.
-      if ((await readdir(path).catch(ignoreMissing))?.includes('histories') !== true)
-        throw new Error(problem)
-      notes.push(`The archive ${path} lies on the local disk: ${problem}.`)
-    })
     await this.makeFolder('')
     await this.create(key, Buffer.from(key))
     await this.delete(key)
-    return notes
+    return []
   }
 
   /** Calls take turns: a drive that hangs must not hold all the threads that commits need too. */
@@ -77,14 +67,26 @@ export class FolderStore implements ObjectStore {
     const result = this.#lastCall.then(async () => {
       this.#signal.throwIfAborted()
       return await work(path).catch((error: unknown) => {
+        if (error instanceof StoreError) throw error
         const nextStep = 'Check that the folder is mounted, has room, and is open to this user.'
         const message = `${path} cannot be used: ${errorMessage(error)}`
         throw new StoreError(isDiskFull(error) ? 'full' : 'failed', message, nextStep)
       })
     })
     this.#lastCall = Promise.allSettled([result])
-    return unlessAborted(result, this.#signal)
+    return raceSignal(result, this.#signal)
   }
+}
+
+/** A missing parent is how an unmounted drive looks. Making it would fill the local disk. */
+async function checkParent(folder: string): Promise<void> {
+  const parent = dirname(folder)
+  if ((await stat(parent).catch(ignoreMissing)) === undefined)
+    throw new StoreError(
+      'refused',
+      `${folder} cannot be made, because ${parent} does not exist`,
+      'Mount its drive, or make that folder.',
+    )
 }
 
 async function write(

@@ -2,11 +2,11 @@
  * Stores the states of a follower or a primary, records the time that each covers, and deletes
  * those that are too old or too many.
  */
+import { raceSignal } from 'race-signal'
 import { background } from '../../../base/background.ts'
 import type { Log } from '../../../base/log.ts'
 import { Changes } from '../../../base/time/changes.ts'
 import { type Clock, pause, waitAtMost } from '../../../base/time/clock.ts'
-import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { type KeptState, withoutStates } from '../core/coverage.ts'
 import { statesToDrop } from '../core/kept-states.ts'
 import { bytesOf, type State } from '../core/state.ts'
@@ -138,7 +138,7 @@ export class Keeper {
     if (this.#saved === null) await this.#load()
     const before = this.#newest
     try {
-      const taken = signal.aborted ? null : await unlessAborted(take(), signal)
+      const taken = signal.aborted ? null : await raceSignal(take(), signal)
       if (taken !== null) await this.#keep(taken, isUrgent)
     } finally {
       // Old states also go after a failure, which may come from a full disk.

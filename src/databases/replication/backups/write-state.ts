@@ -28,8 +28,8 @@ export interface WriteOptions {
   readonly path: string
   /** Moves the log of a DuckDB file into it. */
   readonly checkpoint: (path: string) => Promise<void>
-  /** May rewrite a DuckDB file in less space, and returns whether it has. */
-  readonly compact?: (path: string) => Promise<boolean>
+  /** Rewrites a DuckDB file without its deleted rows. */
+  readonly compact?: (path: string) => Promise<void>
   readonly onProgress: (progress: Progress) => void
   readonly signal: AbortSignal
 }
@@ -107,8 +107,10 @@ async function place({ kind, root, files, state }: Draft, options: WriteOptions)
     await checkpoint(root)
     await tagExport(root, state?.digest)
   }
-  if (kind === 'duckdb' && (await options.compact?.(root)) === true)
+  if (kind === 'duckdb' && options.compact !== undefined) {
+    await options.compact(root)
     await tagExport(root, state?.digest)
+  }
   await inParallel(kind === 'duckdb' ? [root] : files, SYNCED_AT_ONCE, (file) =>
     withFile(file, 'r', (handle) => handle.sync()),
   )

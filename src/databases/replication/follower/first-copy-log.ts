@@ -1,5 +1,5 @@
 /** Logs the progress of a copy that is not served yet: often at first, then twice a minute. */
-import { formatBytes } from '../../../base/byte-text.ts'
+import prettyBytes from 'pretty-bytes'
 import type { Log } from '../../../base/log.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import { type FetchProgress, progressText, rateOf } from '../progress-text.ts'
@@ -27,7 +27,7 @@ export class FirstCopyLog {
     const bytesPerSecond = rateOf(doneBytes - this.#last.doneBytes, elapsedMs)
     const text =
       this.#startedMs === null
-        ? `${formatBytes(totalBytes)}. Its queries go to other nodes meanwhile.`
+        ? `${prettyBytes(totalBytes)}. Its queries go to other nodes meanwhile.`
         : progressText({ doneBytes, totalBytes, bytesPerSecond })
     log.info({ database, doneBytes, totalBytes }, `Fetching ${database} from ${source}: ${text}`)
     this.#startedMs ??= atMs

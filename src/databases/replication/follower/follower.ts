@@ -203,6 +203,10 @@ export class Follower implements Publisher {
     return this.#machine.refusal !== null
   }
 
+  get isSourceEmptied(): boolean {
+    return this.#machine.refusal === 'emptied' && this.served !== null
+  }
+
   get isConfirmed(): boolean {
     return this.#machine.isConfirmed
   }

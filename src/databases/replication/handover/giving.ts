@@ -3,6 +3,7 @@
  * file beforehand, so that it serves reads without a break and fetches nothing. With a faulty file
  * or a full disk it does without, and fetches the database from the taker.
  */
+import type { NamedNode } from '../takeover/core/record.ts'
 import { randomBytes } from 'node:crypto'
 import { background } from '../../../base/background.ts'
 import { errorMessage } from '../../../base/errors.ts'
@@ -18,7 +19,7 @@ import type { Source } from '../source/source.ts'
 import type { Answer } from '../wire/handover.ts'
 import { statOf } from './primary-file.ts'
 import { FAULTY, leaveFaultyFile, leaveFile, seedFollower } from './leaving.ts'
-import { HOLD_MS, type NamedPeer, RETRY_MS, type SideDeps } from './side.ts'
+import { HOLD_MS, RETRY_MS, type SideDeps } from './side.ts'
 import { type Grant, grantOf, readSavedRole } from './saved-role.ts'
 
 /** Running writes and advisory locks must end within this time. */
@@ -74,7 +75,7 @@ export class Giving {
   }
 
   /** @throws MeshError ERR_HANDOVER */
-  async pause({ peerId }: NamedPeer, held?: StateVersion): Promise<Answer> {
+  async pause({ peerId }: NamedNode, held?: StateVersion): Promise<Answer> {
     const { replica, database, self, clock } = this.#deps
     const source = this.#source()
     const prepared = this.#prepared
@@ -100,7 +101,7 @@ export class Giving {
     }
   }
 
-  async commit(peer: NamedPeer, id: string): Promise<Answer> {
+  async commit(peer: NamedNode, id: string): Promise<Answer> {
     const verdict = this.#machine.handleCommit({ id, peerId: peer.peerId })
     if (verdict === 'save') {
       const granting = this.#deps.replica.exclusively(null, () => this.#grant(peer, id))
@@ -211,7 +212,7 @@ export class Giving {
     }
   }
 
-  async #grant(peer: NamedPeer, id: string): Promise<void> {
+  async #grant(peer: NamedNode, id: string): Promise<void> {
     const { replica, database, log } = this.#deps
     let ready: { source: Source; follower: Follower; grant: Grant }
     try {

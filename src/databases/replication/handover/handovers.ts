@@ -1,10 +1,11 @@
 /**
  * Connects the handovers of this node's copies to the mesh, to commands and to rolling restarts.
  */
+import type { NamedNode } from '../takeover/core/record.ts'
 import { existsSync } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
-import { isUnknownProtocol, type StreamRemote } from '../../../base/streams/streams.ts'
+import type { StreamRemote } from '../../../base/streams/streams.ts'
 import { pause } from '../../../base/time/clock.ts'
 import type { PlaneDeps } from '../../../base/plane.ts'
 import type { MembershipPlane } from '../../../mesh/membership/open-membership.ts'
@@ -23,7 +24,7 @@ import {
   type Question,
 } from '../wire/handover.ts'
 import { Giving } from './giving.ts'
-import { type NamedPeer, RETRY_MS } from './side.ts'
+import { RETRY_MS } from './side.ts'
 import { Taking } from './taking.ts'
 
 export interface HandoversDeps extends Pick<PlaneDeps, 'clock' | 'log'> {
@@ -72,7 +73,7 @@ export class Handovers {
    * Makes the copy at a node the primary. Returns false if that takes longer: then repeat the call.
    * @throws MeshError
    */
-  async promote(database: string, node: NamedPeer, isRepeat: boolean): Promise<boolean> {
+  async promote(database: string, node: NamedNode, isRepeat: boolean): Promise<boolean> {
     if (node.peerId === this.#deps.membership.self.peerId)
       return await this.#take(database, isRepeat)
     return (await this.#ask(node, { ask: 'take', database, isRepeat })).type === 'done'
@@ -185,7 +186,7 @@ export class Handovers {
     )
   }
 
-  async #promoteUntil(database: string, node: NamedPeer, untilMs: number): Promise<void> {
+  async #promoteUntil(database: string, node: NamedNode, untilMs: number): Promise<void> {
     for (let isRepeat = false; !(await this.promote(database, node, isRepeat)); isRepeat = true)
       if (this.#deps.clock.nowMs() >= untilMs)
         throw new Error(`the handover takes longer than ${LENDING_MS / 1000} s`)
@@ -222,7 +223,7 @@ export class Handovers {
     }
   }
 
-  async #ask(peer: NamedPeer, question: Question, signal?: AbortSignal): Promise<Answer> {
+  async #ask(peer: NamedNode, question: Question, signal?: AbortSignal): Promise<Answer> {
     const options = { timeoutMs: ANSWER_MS, responseBytesMax: ANSWER_BYTES_MAX }
     const bytes = await this.#deps.membership.mesh
       .request(peer.peerId, HANDOVER_PROTOCOL, encode(question), {
@@ -230,9 +231,11 @@ export class Handovers {
         ...(signal && { signal }),
       })
       .catch((error: unknown) => {
-        throw isUnknownProtocol(error)
-          ? handoverError(`${peer.name} runs a version without handovers`, 'Upgrade that node.')
-          : handoverError(`${peer.name} does not answer`, 'Check that node and the network.', error)
+        throw handoverError(
+          `${peer.name} does not answer`,
+          'Check that node and the network.',
+          error,
+        )
       })
     return decodeAnswer(bytes)
   }

@@ -1,4 +1,5 @@
 /** The follower's side of a handover: performs the steps of core/handover.ts. */
+import type { NamedNode } from '../takeover/core/record.ts'
 import { background } from '../../../base/background.ts'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { pause, waitAtMost } from '../../../base/time/clock.ts'
@@ -12,14 +13,14 @@ import type { Replica } from '../replica.ts'
 import type { Peers } from '../types.ts'
 import type { Answer, Question } from '../wire/handover.ts'
 import { PrimaryFile } from './primary-file.ts'
-import { HOLD_MS, type NamedPeer, RETRY_MS, type SideDeps } from './side.ts'
+import { HOLD_MS, RETRY_MS, type SideDeps } from './side.ts'
 import { grantOf, type Offer, offerOf } from './saved-role.ts'
 
 export interface TakingDeps extends SideDeps {
   readonly peers: Peers
   readonly isStopping: () => boolean
   /** @throws MeshError */
-  readonly ask: (peer: NamedPeer, question: Question, signal: AbortSignal) => Promise<Answer>
+  readonly ask: (peer: NamedNode, question: Question, signal: AbortSignal) => Promise<Answer>
 }
 
 /** Time for reaching a state of the giver, before and during the pause. */
@@ -30,7 +31,7 @@ const BUILD_ROUNDS = 3
 const STUCK_MS = 10_000
 
 interface Attempt {
-  readonly giver: NamedPeer
+  readonly giver: NamedNode
   readonly follower: Follower
   /** Whether writes may be lost that only a faulty file of the giver has. */
   readonly isForced?: boolean
@@ -352,14 +353,14 @@ function unexpected({ type }: Answer): MeshError {
   return new MeshError('ERR_PROTOCOL', `the primary has answered ${type}`)
 }
 
-function refusedError({ name }: NamedPeer): MeshError {
+function refusedError({ name }: NamedNode): MeshError {
   return handoverError(
     `${name} has resumed its writes before this copy was ready`,
     `Look at the log of ${name}, and run the command again.`,
   )
 }
 
-function calledOffError(database: string, { name }: NamedPeer, reason: unknown): MeshError {
+function calledOffError(database: string, { name }: NamedNode, reason: unknown): MeshError {
   const message = `the writes of ${database} stay at ${name}: ${errorMessage(reason)}`
   const nextStep =
     reason instanceof MeshError
@@ -369,7 +370,7 @@ function calledOffError(database: string, { name }: NamedPeer, reason: unknown):
   return new MeshError(isForbidden ? 'ERR_FORBIDDEN' : 'ERR_HANDOVER', message, { nextStep })
 }
 
-function stuckError(database: string, { name }: NamedPeer, reason: unknown): MeshError {
+function stuckError(database: string, { name }: NamedNode, reason: unknown): MeshError {
   return handoverError(
     `the handover of ${database} from ${name} is not finished: ${errorMessage(reason)}`,
     'Keep both nodes running, and check their disks. It then completes or is undone by itself.',

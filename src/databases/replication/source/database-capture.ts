@@ -13,7 +13,7 @@
 import { closeSync, fdatasync, fstatSync, realpathSync, statSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { background } from '../../../base/background.ts'
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { pause, type Timer } from '../../../base/time/clock.ts'
@@ -82,7 +82,7 @@ export class DatabaseCapture implements Capture {
   readonly #deps: CaptureDeps
   readonly #logName: string
   /** The changed blocks of recent states, by hash. */
-  readonly #cache = new LruMap<Buffer>(CACHED_BLOCKS)
+  readonly #cache = createCache<Buffer>(CACHED_BLOCKS)
   #realPath = ''
   #taken: Taken | null = null
   /** The hash of each block as it was read last, also in an attempt that failed. */
@@ -353,8 +353,6 @@ export class DatabaseCapture implements Capture {
 
   /** Whether a checkpoint may have begun, and so rewritten a block while it was read. */
   async #isCheckpointing(commits: Commits): Promise<boolean> {
-    // Without a log nothing announces it. The engine answers once such a checkpoint has ended.
-    if (commits.size === 0) await this.#list()
     const later = await withOpen(`${this.#realPath}.wal`, (log) =>
       readCommits(log, fstatSync(log.fd).size, commits),
     ).catch(ignoreMissing)

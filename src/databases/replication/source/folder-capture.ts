@@ -10,7 +10,7 @@
  */
 import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { errorMessage } from '../../../base/errors.ts'
 import { isMissing } from '../../../base/files/atomic-write.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
@@ -60,7 +60,7 @@ export class FolderCapture implements Capture {
   /** Versions that a later scan or read has confirmed, so that no rewrite has torn them. */
   readonly #confirmed = new WeakSet<FileVersion>()
   /** Blocks of rewritten Parquet files, for followers that are slower than the next rewrite. */
-  readonly #cache = new LruMap<Buffer>(CACHED_BLOCKS)
+  readonly #cache = createCache<Buffer>(CACHED_BLOCKS)
 
   constructor(deps: CaptureDeps) {
     this.#deps = deps

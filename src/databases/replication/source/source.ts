@@ -7,11 +7,11 @@
 import { randomBytes } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
+import { raceSignal } from 'race-signal'
 import type { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { Changes } from '../../../base/time/changes.ts'
 import type { Clock } from '../../../base/time/clock.ts'
-import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { lastRecordedCheckpoint } from '../../../engines/duckdb/file/checkpoint-record.ts'
 import type { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
 import { blockRange } from '../core/blocks.ts'
@@ -322,7 +322,7 @@ export class Source implements Publisher {
       this.#taking !== null ||
       this.state?.stamp.sequence !== held?.sequence
     await this.#changes.until(hasNews, holdMs, signal)
-    const { state, freshAtMs } = await unlessAborted(this.#current(), signal)
+    const { state, freshAtMs } = await raceSignal(this.#current(), signal)
     const relation = held === null ? 'follows' : relationTo(held, this.#history)
     return { state, relation, freshMs: freshAtMs - askedMs, namesTables: this.#deps.isWritable }
   }

@@ -2,9 +2,9 @@
  * Runs writes at a primary that may be taken over: none is acknowledged before it is confirmed, and
  * no error or statement of a write transaction shows a commit that a takeover could still undo.
  */
+import { raceSignal } from 'race-signal'
 import { anySignal } from '../../../base/any-signal.ts'
 import { errorMessage, MeshError, notStarted } from '../../../base/errors.ts'
-import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { cancelledError } from '../../../engines/engine-errors.ts'
 import type { BeginOptions, EngineRequest, EngineTransaction } from '../../../engines/engine.ts'
 import type { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
@@ -137,7 +137,7 @@ async function confirmShown(
       'the statement has seen commits that the primary could not get confirmed, and nothing of it was kept'
     throw new MeshError(code, message, { details: { started: 'no' }, cause })
   })
-  await (signal === undefined ? confirming : unlessAborted(confirming, signal, cancelledError))
+  await raceSignal(confirming, signal, { translateError: () => cancelledError() })
 }
 
 /** The begin of a strong transaction is confirmed, so it must see no later commit. */

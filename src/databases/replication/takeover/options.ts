@@ -1,7 +1,7 @@
 /** The settings `failover`, `sync` and `withoutFollower` of a DuckDB primary. */
 import { choice, inRange } from '../../../base/options/forms.ts'
 import type { TakeoverSettings } from '../../views.ts'
-import { isInForce, type Policy } from './core/record.ts'
+import { isInForce, type Policy, withImpliedSync } from './core/record.ts'
 
 export const TAKEOVER_FORMS = {
   failover: choice(['auto', 'manual']),
@@ -21,11 +21,13 @@ type Values = Readonly<Record<string, unknown>>
 
 /** Returns null if the settings leave the primary to itself. */
 export function policyOf({ failover, sync, withoutFollower }: Values): Policy | null {
-  const policy = {
-    isAutomatic: failover === 'auto',
+  const isAutomatic = failover === 'auto'
+  const policy = withImpliedSync({
+    isAutomatic,
     isSynchronous: sync === 1,
     blocksAlone: withoutFollower === 'block',
-  }
+    ...(isAutomatic && sync === 0 && { isSyncImplied: false }),
+  })
   return isInForce(policy) ? policy : null
 }
 
@@ -38,12 +40,20 @@ export function settingsOf({ isAutomatic, isSynchronous, blocksAlone }: Policy):
 }
 
 /** Writes a policy as the configuration file has it; null for a default. */
-export function takeoverFieldsOf({ isAutomatic, isSynchronous, blocksAlone }: Policy): Values {
+export function takeoverFieldsOf(policy: Policy): Values {
+  const { isAutomatic, blocksAlone } = policy
   return {
     failover: isAutomatic ? 'auto' : null,
-    sync: isSynchronous ? 1 : null,
+    sync: writtenSyncOf(policy),
     withoutFollower: blocksAlone ? 'block' : null,
   }
+}
+
+/** Returns `sync` as the user has written it; null if it has its default. */
+export function writtenSyncOf({ isSynchronous, isSyncImplied }: Policy): 0 | 1 | null {
+  if (isSyncImplied === true) return null
+  if (isSyncImplied === false) return 0
+  return isSynchronous ? 1 : null
 }
 
 /** Names the settings that the database cannot take; null if there are none. */
@@ -57,5 +67,6 @@ export function takeoverProblem(values: Values, isServer: boolean): string | nul
   if (values['follow'] === true)
     return `remove ${keys}: followers take these settings from the node with role=primary`
   if (values['role'] !== 'primary') return `remove ${keys}, which only role=primary takes`
-  return 'withoutFollower' in values && values['sync'] !== 1 ? 'withoutFollower needs sync=1' : null
+  const isSynchronous = policyOf(values)?.isSynchronous === true
+  return 'withoutFollower' in values && !isSynchronous ? 'withoutFollower needs sync=1' : null
 }

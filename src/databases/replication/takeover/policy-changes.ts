@@ -9,7 +9,7 @@ import { replicaOf, type ReplicationDeps } from '../open-replication.ts'
 import type { Replica } from '../replica.ts'
 import { isInForce, NO_POLICY, type Policy } from './core/record.ts'
 import type { Takeover } from './open-takeover.ts'
-import { settingsOf } from './options.ts'
+import { policyOf, settingsOf, writtenSyncOf } from './options.ts'
 import { SETTINGS_TYPE } from './types.ts'
 
 export interface PolicyChangesDeps extends ReplicationDeps {
@@ -114,18 +114,14 @@ export class PolicyChanges {
 
 /** @throws MeshError ERR_OPTION_INVALID */
 function policyAfter(before: Policy, settings: Change['settings']): Policy {
-  const { failover, sync, withoutFollower } = settings
-  const isSynchronous = sync === undefined ? before.isSynchronous : sync === 1
-  if (withoutFollower === 'block' && !isSynchronous)
+  const after = { ...settingsOf(before), sync: writtenSyncOf(before), ...settings }
+  const policy = policyOf(after) ?? NO_POLICY
+  if (policy.isSynchronous) return policy
+  if (settings.withoutFollower === 'block')
     throw new MeshError('ERR_OPTION_INVALID', 'withoutFollower needs sync=1', {
       nextStep: 'Add --sync 1.',
     })
-  const blocks = withoutFollower === undefined ? before.blocksAlone : withoutFollower === 'block'
-  return {
-    isAutomatic: failover === undefined ? before.isAutomatic : failover === 'auto',
-    isSynchronous,
-    blocksAlone: isSynchronous && blocks,
-  }
+  return { ...policy, blocksAlone: false }
 }
 
 function noPrimaryError(database: string): MeshError {

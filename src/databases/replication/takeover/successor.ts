@@ -137,6 +137,14 @@ export class Successor {
     return answer
   }
 
+  /** Whether it has confirmed commits that its served state lacks, or cannot rule that out. */
+  async hasUnservedCommits(): Promise<boolean> {
+    const state = this.follower.store.served?.state
+    if (state === undefined) return true
+    const [tail] = await Promise.allSettled([this.#receiver.logAfter(state)])
+    return tail.status === 'rejected' || tail.value.length > 0
+  }
+
   async close(): Promise<void> {
     this.#closing.abort()
     this.#timer.stop()

@@ -10,6 +10,7 @@ const policy = z.object({
   isAutomatic: z.boolean(),
   isSynchronous: z.boolean(),
   blocksAlone: z.boolean(),
+  isSyncImplied: z.boolean().optional(),
 })
 
 export const recordSchema = z.object({

@@ -106,6 +106,11 @@ export class WriterLease {
     return this.#deps.clock.nowMs() < (this.#running?.machine.leaseUntilMs ?? -Infinity)
   }
 
+  /** Whether a follower may have taken over by itself. A synchronous one waits for no lease. */
+  get mayBeReplaced(): boolean {
+    return this.policy.isAutomatic && !this.#isFree && (this.policy.isSynchronous || !this.hasLease)
+  }
+
   /** Whether any write was let in. */
   get hasWritten(): boolean {
     return this.#hasWritten

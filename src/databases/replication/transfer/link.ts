@@ -1,7 +1,7 @@
 /** A stream to one peer, on which a follower asks for the states and blocks of one database. */
 import { errorMessage, isErrorCode, MeshError } from '../../../base/errors.ts'
 import { MessageStream } from '../../../base/streams/message-stream.ts'
-import { type ByteStream, isUnknownProtocol } from '../../../base/streams/streams.ts'
+import type { ByteStream } from '../../../base/streams/streams.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import { withDeadline } from '../../../base/time/with-deadline.ts'
 import { ChangedFiles } from '../core/file-changes.ts'
@@ -55,8 +55,6 @@ type Question<Message = Request> = Message extends Request
   : never
 
 export class Link {
-  /** Whether several requests for states may be open. Earlier releases would close the stream. */
-  queuesStates = false
   readonly #deps: LinkDeps
   readonly #stream: MessageStream
   readonly #asked = new Map<number, PromiseWithResolvers<Received>>()
@@ -98,8 +96,7 @@ export class Link {
       )
       return new Link(deps, stream)
     } catch (error) {
-      if (!isUnknownProtocol(error)) throw lostError(deps, error)
-      throw followError(`${peer.name} runs a version that cannot be followed`, 'Upgrade that node.')
+      throw lostError(deps, error)
     }
   }
 
@@ -112,7 +109,6 @@ export class Link {
   }
 
   /**
-   * Ask for one state at a time, unless the peer `queuesStates`.
    * @param isNext asks for the state after those of the open requests
    * @throws MeshError
    */
@@ -194,7 +190,6 @@ export class Link {
     this.#state = { stamp, description, files, digest }
     this.#changed = new ChangedFiles(files)
     this.#namesTables = message.namesTables === true
-    this.queuesStates = message.queuedMs !== undefined
   }
 
   #checkSilence(): void {

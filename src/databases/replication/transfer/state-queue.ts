@@ -38,7 +38,7 @@ export class StateQueue {
     const goesOn = isHeld && isRecent && holdMs > 0 && missed.length === 0
     if (!goesOn) this.#asked = []
     this.#last = null
-    const wanted = goesOn && asksAhead && this.link.queuesStates ? OPEN_MAX : 1
+    const wanted = goesOn && asksAhead ? OPEN_MAX : 1
     while (this.#asked.length < wanted) this.#ask(question)
 
     let asked = this.#asked.shift() as Asked

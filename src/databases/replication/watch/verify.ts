@@ -5,8 +5,6 @@
  */
 import { randomUUID } from 'node:crypto'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
-import { listText } from '../../../base/list-text.ts'
-import { isUnknownProtocol } from '../../../base/streams/streams.ts'
 import { type Clock, pause, waitAtMost } from '../../../base/time/clock.ts'
 import type { DatabaseOffer } from '../../../mesh/membership/core/types.ts'
 import type { MembershipPlane } from '../../../mesh/membership/open-membership.ts'
@@ -130,8 +128,8 @@ function damageOf({ part }: Copy, { damaged }: Findings): Outcome | null {
   if (damaged.length === 0) return null
   const note =
     part === 'follower'
-      ? `${listText(damaged)} had changed on its disk. It mends itself`
-      : `${listText(damaged)} changed on its disk without a write. Check the disk. Save a follower's copy with rdb db:export before this node restarts`
+      ? `${new Intl.ListFormat('en-GB').format(damaged)} had changed on its disk. It mends itself`
+      : `${new Intl.ListFormat('en-GB').format(damaged)} changed on its disk without a write. Check the disk. Save a follower's copy with rdb db:export before this node restarts`
   return { verdict: 'damaged', note }
 }
 
@@ -195,7 +193,9 @@ function compareTables(copy: Copy, reference: Copy): Outcome {
 
 function named(names: readonly string[]): string {
   const more = names.length - NAMED_MAX
-  return listText(more > 0 ? [...names.slice(0, NAMED_MAX), `${more} more`] : names)
+  return new Intl.ListFormat('en-GB').format(
+    more > 0 ? [...names.slice(0, NAMED_MAX), `${more} more`] : names,
+  )
 }
 
 function notCompared(note: string): Outcome {
@@ -203,7 +203,6 @@ function notCompared(note: string): Outcome {
 }
 
 function failureOf(error: unknown): Outcome {
-  if (isUnknownProtocol(error)) return notCompared('its node runs a version without this check')
   const isLost = error instanceof MeshError && error.code === 'ERR_PEER_UNREACHABLE'
   return { verdict: isLost ? 'unreachable' : 'not-compared', note: errorMessage(error) }
 }

@@ -5,7 +5,6 @@
  * - `NAME committed`: which position covers every commit of the primary, also asynchronous ones?
  * - `NAME shown`: which position covers all that the copy has shown to reads?
  *   The response is `overdue` while the copy has left this question unanswered for a second.
- * - `NAME next-transaction`: which ID would the primary assign next? It stands in for the LSN.
  * - `NAME SYSTEM/TIMELINE/LSN`: does the copy have this position, or get it within a moment?
  *   The response is `unsent` if it lacks an asynchronous commit that the primary has not sent.
  * - `NAME commits:POSITION:REPLAYED:ENDED`: which commits may a replica lack that has replayed the
@@ -15,10 +14,12 @@
  * - `NAME staleness:LIMIT`: how old may the copy's data be? Both are in milliseconds.
  * - `NAME standbys`: how far have the primary's synchronous standbys confirmed its log? The
  *   response is `FLUSHED:CONFIRMED:flowing`, the same with `stalled`, or `none`.
- * - `NAME defaults` and `NAME defaults-stamp:START`: see defaults.ts.
+ * - `NAME sighting`: does the member reach the primary? The response is `up:POSITION` with its last
+ *   commit, or `stopped:POSITION` or `silent:POSITION` with what the member's copy has received.
+ * - `NAME defaults`, `NAME defaults-stamp:START` and `NAME carry:SETTING,…`: see defaults.ts.
  *
  * Any other response is `SYSTEM/TIMELINE/LSN`. If there is none, it is empty for the first request
- * and `-` for the others. An older node leaves a request that it does not know empty.
+ * and `-` for the others. An unknown request gets an empty response.
  */
 import {
   type CommitQuestion,
@@ -33,7 +34,8 @@ import {
   writePosition,
 } from '../../../query-protocol/core/position.ts'
 import { databaseNameForm } from '../../../base/name-forms.ts'
-import { DEFAULTS } from './defaults.ts'
+import type { Sighting } from '../../copies/outage/verdict.ts'
+import { decodeSettingsQuestion } from './defaults.ts'
 
 export const POSITION_PROTOCOL = '/reedbase/position/1.0'
 /** The same questions as requests of the product, which need no new stream each. */
@@ -42,8 +44,7 @@ export const POSITION_TYPE = 'reedbase.position'
 export const POSITION_BYTES_MAX = 4_096
 export const COMMITTED = 'committed'
 export const SHOWN = 'shown'
-/** Asks for the ID that a PostgreSQL primary would give its next transaction. */
-export const NEXT_TRANSACTION = 'next-transaction'
+export const SIGHTING = 'sighting'
 export const FATE = 'fate:'
 export const STALENESS = 'staleness:'
 export const STANDBYS = 'standbys'
@@ -64,11 +65,13 @@ export function encodePositionRequest({ database, about }: PositionRequest): Uin
 }
 
 /** Returns null for a malformed request. */
-export function decodePositionRequest(bytes: Uint8Array): PositionRequest | null {
-  const [database = '', about = null, ...rest] = Buffer.from(bytes).toString('latin1').split(' ')
+export function decodePositionRequest(request: Uint8Array | string): PositionRequest | null {
+  const text = typeof request === 'string' ? request : Buffer.from(request).toString('latin1')
+  const [database = '', about = null, ...rest] = text.split(' ')
   const isKnown =
     about === null ||
-    [COMMITTED, SHOWN, NEXT_TRANSACTION, STANDBYS, DEFAULTS, OPEN].includes(about) ||
+    [COMMITTED, SHOWN, SIGHTING, STANDBYS, OPEN].includes(about) ||
+    decodeSettingsQuestion(about) !== null ||
     /^defaults-stamp:\d{0,20}$/.test(about) ||
     readPosition(about.startsWith(FATE) ? about.slice(FATE.length) : about) !== null ||
     /^staleness:\d{1,15}$/.test(about) ||
@@ -114,6 +117,16 @@ export function decodeStandbys(text: string): StandbysAnswer | null {
   const [flushed, confirmed] = [parseLsn(first), parseLsn(second)]
   if (flushed === null || confirmed === null) return null
   return { flushed, confirmed, isStalled: state === 'stalled' }
+}
+
+export function encodeSighting({ primary, position }: Sighting): string {
+  return `${primary}:${position ?? NO_POSITION}`
+}
+
+export function decodeSighting(text: string): Sighting | null {
+  const [primary, position = ''] = text.split(':')
+  if (primary !== 'up' && primary !== 'stopped' && primary !== 'silent') return null
+  return { primary, position: readPosition(position) === null ? null : position }
 }
 
 /** Null for an empty or malformed response. */

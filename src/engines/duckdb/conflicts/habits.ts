@@ -2,7 +2,7 @@
  * Chooses the turn of a transaction by how earlier ones with the same first statement went. It runs
  * alone, unless a conflict could not hurt those, or their clients were too slow to wait for.
  */
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { type Turn, TURN_MS } from './turns.ts'
 
 const HABITS_MAX = 1_024
@@ -47,7 +47,7 @@ export class Habit {
 }
 
 export class Habits {
-  readonly #known = new LruMap<Habit>(HABITS_MAX)
+  readonly #known = createCache<Habit>(HABITS_MAX)
 
   of(outline: string): Habit {
     // An outline keeps those strings that could be names.

@@ -4,10 +4,10 @@
  * a slow client nor one with two connections can stop the others.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { raceSignal } from 'race-signal'
 import { anySignal } from '../../../base/any-signal.ts'
 import type { MeshError } from '../../../base/errors.ts'
 import { type Release, Semaphore } from '../../../base/semaphore.ts'
-import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { cancelledError, lockTimeoutError } from '../../engine-errors.ts'
 import { ANY } from '../statements/table-uses.ts'
 import { isConflict } from './find-conflict.ts'
@@ -84,7 +84,7 @@ export class Turns {
     const stalled = Promise.all([untilStalled(ends), ...starved])
     const limit = Promise.withResolvers<void>()
     const stop = atLatestAfter(Math.min(limitMs, QUEUED_MS_MAX), limit.resolve)
-    await unlessAborted(Promise.race([Promise.all(ends), stalled, limit.promise]), signal).finally(
+    await raceSignal(Promise.race([Promise.all(ends), stalled, limit.promise]), signal).finally(
       stop,
     )
   }

@@ -1,12 +1,11 @@
 /** Turns the failures of DuckDB's statements into the errors of the mesh. */
 import { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
-import { maskSecrets } from '../../../sql/secrets.ts'
+import { shapeOf } from '../../../sql/shape.ts'
 import { cancelledError, misjudgedReadError } from '../../engine-errors.ts'
 import { readOnlyError } from '../../engine.ts'
 import type { LiveTables } from '../../files/tables/live-tables.ts'
 import type { DuckDbEngine } from '../duckdb-options.ts'
-import { type NamedSql, writtenPositionBytes } from '../names/released-names.ts'
 import { findFailureReason } from '../results/failure-reason.ts'
 import { StreamBrokenError } from '../results/open-result.ts'
 import {
@@ -17,7 +16,7 @@ import {
   sqlError,
 } from '../sql-error.ts'
 import type { StatementClassifier } from '../statements/classifier.ts'
-import { type NamedRequest, prepareStatement } from '../statements/open-statement.ts'
+import { type InspectedRequest, prepareStatement } from '../statements/open-statement.ts'
 import type { QueryRun } from './query-run.ts'
 
 /** Length of a statement in a log line. */
@@ -33,7 +32,7 @@ export interface RunFailuresDeps {
   readonly parser: Pick<StatementClassifier, 'tree'>
   readonly log: Log
   /** Takes a connection on which to repeat a read whose result broke without a reason. */
-  readonly newRun: (request: NamedRequest, signal: AbortSignal) => Promise<QueryRun>
+  readonly newRun: (request: InspectedRequest, signal: AbortSignal) => Promise<QueryRun>
 }
 
 export class RunFailures {
@@ -46,7 +45,7 @@ export class RunFailures {
   /** Ends the run and returns the error to throw. */
   async end(
     run: Pick<QueryRun, 'end' | 'signal'>,
-    request: NamedRequest,
+    request: InspectedRequest,
     error: unknown,
   ): Promise<MeshError> {
     await run.end()
@@ -59,14 +58,14 @@ export class RunFailures {
   /** A column of prices such as `$2.39` is text, and DuckDB's advice of a cast fails too. */
   async #withRemedy(
     error: MeshError,
-    { written, inspection: { references } }: NamedRequest,
+    { sql, inspection: { references } }: InspectedRequest,
     signal: AbortSignal,
   ): Promise<MeshError> {
     const { tables } = this.#deps
     if (tables === null || references === null || !ABOUT_TEXT.test(error.message)) return error
     // The table may be gone by now, and the first error matters more than that one.
     const nextStep = await this.#deps.parser
-      .tree(written)
+      .tree(sql)
       .then((tree) => tables.remedyForText(error.message, references, tree, signal))
       .catch(() => null)
     if (nextStep === null) return error
@@ -79,20 +78,20 @@ export class RunFailures {
 
   async #explain(
     run: Pick<QueryRun, 'signal'>,
-    request: NamedRequest,
+    request: InspectedRequest,
     error: unknown,
   ): Promise<MeshError> {
     if (!(error instanceof StreamBrokenError) || run.signal.aborted)
-      return this.translate(error, run.signal, request)
+      return this.translate(error, run.signal, request.sql)
     try {
       const reason = await this.#findReason(request, run.signal)
-      if (reason !== null) return this.#refusalOf(reason, request, run.signal)
+      if (reason !== null) return this.#refusalOf(reason, request.sql, run.signal)
     } catch (reason) {
-      return this.translate(reason, run.signal, request)
+      return this.translate(reason, run.signal, request.sql)
     }
     const { engine, log } = this.#deps
     log.error(
-      { database: engine.database, sql: maskSecrets(request.written.slice(0, LOGGED_CHARS_MAX)) },
+      { database: engine.database, sql: shapeOf(request.sql.slice(0, LOGGED_CHARS_MAX)).text },
       `The engine ended a result of ${engine.database} early, and a second run did not say why.`,
     )
     return new MeshError('ERR_INTERNAL', 'The engine ended the result early and gave no reason.', {
@@ -101,31 +100,25 @@ export class RunFailures {
     })
   }
 
-  async #findReason(request: NamedRequest, signal: AbortSignal): Promise<EngineFailure | null> {
+  async #findReason(request: InspectedRequest, signal: AbortSignal): Promise<EngineFailure | null> {
     const run = await this.#deps.newRun(request, signal)
     return await findFailureReason(run, request, async (sql) => {
-      return (await prepareStatement(run, { sql }, request)).statement
+      return (await prepareStatement(run, sql, request)).statement
     })
   }
 
-  translate(error: unknown, signal: AbortSignal, sql: NamedSql): MeshError {
+  translate(error: unknown, signal: AbortSignal, sql: string): MeshError {
     if (error instanceof MeshError) return error
     return this.#refusalOf(readFailure(error), sql, signal)
   }
 
-  #refusalOf(failure: EngineFailure, sql: NamedSql, signal: AbortSignal): MeshError {
+  #refusalOf(failure: EngineFailure, sql: string, signal: AbortSignal): MeshError {
     if (signal.aborted || isInterrupt(failure)) return cancelledError()
     const { engine } = this.#deps
     if (isReadOnlyViolation(failure))
       return engine.isReadOnly
         ? readOnlyError(engine)
         : misjudgedReadError(engine.database, engine.role)
-    const { positionBytes: ran } = failure
-    const positionBytes = ran === null ? null : writtenPositionBytes(sql, ran)
-    return sqlError(
-      { ...failure, positionBytes },
-      sql.written,
-      this.#deps.tables?.nextStepOf(failure),
-    )
+    return sqlError(failure, sql, this.#deps.tables?.nextStepOf(failure))
   }
 }

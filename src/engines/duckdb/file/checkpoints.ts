@@ -12,9 +12,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import duckdb from '@duckdb/node-bindings'
+import { raceSignal } from 'race-signal'
 import { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
-import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { cancelledError, lockTimeoutError, closedError } from '../../engine-errors.ts'
 import type { Access } from '../../engine.ts'
 import { engineThreads } from '../connections/engine-threads.ts'
@@ -121,7 +121,7 @@ export class Checkpoints {
   /** @throws MeshError ERR_QUERY_CANCELLED */
   async untilResumed(start: Start, signal: AbortSignal): Promise<void> {
     const resumed = Promise.all(this.#holdsOf(start))
-    await unlessAborted(resumed, signal, () => cancelledError({ started: 'no' }))
+    await raceSignal(resumed, signal, { translateError: () => cancelledError({ started: 'no' }) })
   }
 
   /** See `DuckDbEngine.writtenBlocks`. @throws the engine's own error */
@@ -201,7 +201,7 @@ export class Checkpoints {
       if (isWritten && watch.logBytes >= LOG_BYTES_MAX) await this.insist()
       if (this.#isDue && !(await this.checkpoint())) await this.#drainWriters()
     }
-    if (this.#isClosed || !this.#written.isOn || performance.now() < this.#collectAtMs) return
+    if (this.#isClosed || performance.now() < this.#collectAtMs) return
     if (!this.#isUsed && users() === 0) return
     this.#isUsed = false
     this.#collectAtMs = performance.now() + COLLECT_MS

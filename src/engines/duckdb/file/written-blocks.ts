@@ -58,8 +58,8 @@ export class WrittenBlocks {
   }
 
   async take(): Promise<WrittenSince> {
-    if (this.isOn) await this.collect()
-    else await duckdb.query(this.#connection, `SET GLOBAL ${LOGGING_SETTING} = true`)
+    await this.collect()
+    if (!this.isOn) await duckdb.query(this.#connection, `SET GLOBAL ${LOGGING_SETTING} = true`)
     const ranges = this.#written === null ? null : [...this.#written.values()]
     this.#written = new Map()
     return { session: this.#session, turn: ++this.#turn, ranges }
@@ -67,6 +67,8 @@ export class WrittenBlocks {
 
   /** Reads DuckDB's entries, and drops them if they are many. */
   async collect(): Promise<void> {
+    // The open file goes on logging while the setting is off.
+    if (!this.isOn) return await this.#drop()
     const entries = await this.#read()
     if (entries < ENTRIES_KEPT) return
     // A write between reading and dropping would be missed.

@@ -2,6 +2,7 @@
  * Reads single values of a parameter: numbers, bytes, dates and texts, each checked against its
  * engine type so that nothing is rounded or cut.
  */
+import { parseJson } from '../../../base/json-fields.ts'
 import duckdb from '@duckdb/node-bindings'
 import { DuckDBTypeId, type DuckDBDecimalType, type DuckDBType } from '@duckdb/node-api'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
@@ -106,12 +107,7 @@ export function castableText(type: DuckDBType, value: QueryValue): string {
 
 /** Validates JSON, because the engine accepts any text when it casts a value to JSON. */
 export function isJson(text: string): boolean {
-  try {
-    JSON.parse(text)
-    return true
-  } catch {
-    return false
-  }
+  return parseJson(text) !== undefined
 }
 
 export const TEXT_KINDS: Readonly<Partial<Record<DuckDBTypeId, TextKind>>> = {

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import duckdb from '@duckdb/node-bindings'
 import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
-import { encodeArrowBatch } from '../../../query-protocol/results/arrow-batch.ts'
+import { encodeArrowBatch } from '../../../query-protocol/results/arrow-writer.ts'
 import { buffersMade } from '../../../base/process/buffer-collection.ts'
 import type { ColumnBuilder } from './buffer-builder.ts'
 import { createColumnBuilder } from './column-builder.ts'
@@ -74,7 +74,7 @@ export class ResultEncoder {
     // one turn of the event loop.
     if (!this.#hasWaited) await nextTurn()
     const rows = this.#rows
-    const bytes = encodeArrowBatch(this.#fields, this.#take(), rows)
+    const bytes = encodeArrowBatch(this.#fields, this.#take())
     // Count the batch and the binding's copies of the engine's vectors (16 bytes per text value).
     buffersMade(3 * bytes.length)
     return { bytes, rows }

@@ -5,10 +5,7 @@
 import { fold } from '../../../sql/names.ts'
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 
-/**
- * The queries with which the PostgreSQL port reads records, as all releases begin them. The port of
- * an earlier release cannot mark its queries, so the engine knows them by their text.
- */
+/** The beginnings of the queries with which the PostgreSQL port reads records. */
 const PORT_LOOKUPS = [
   'SELECT comment FROM duckdb_tables()\n  WHERE database_name = current_database() AND lower(',
   'SELECT comment, sql FROM duckdb_tables()\n  WHERE database_name = current_database() AND lower(',

@@ -1,6 +1,6 @@
 /** Checks the marks of a statement (sql/column-marks.ts), once in each version of the schema. */
 import { randomUUID } from 'node:crypto'
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { MeshError } from '../../../base/errors.ts'
 import {
   columnsDigest,
@@ -48,9 +48,9 @@ interface TableDigests {
 class SchemaFacts {
   readonly version = randomUUID()
   /** The digests of columns, by the query that has them. */
-  readonly columns = new LruMap<string>(RELATIONS_MAX)
-  readonly tables = new LruMap<TableDigests>(RELATIONS_MAX)
-  readonly views = new LruMap<string>(RELATIONS_MAX)
+  readonly columns = createCache<string>(RELATIONS_MAX)
+  readonly tables = createCache<TableDigests>(RELATIONS_MAX)
+  readonly views = createCache<string>(RELATIONS_MAX)
   names: StoredNames | null = null
 }
 

@@ -10,12 +10,12 @@ import { checkNesting } from '../../../sql/nesting.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Access } from '../../engine.ts'
 import { cancelledError } from '../../engine-errors.ts'
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { RELEASED_BEHAVIOUR } from '../instance.ts'
-import { type NamedSql, ReleasedNames } from '../names/released-names.ts'
 import { openDatabase, strings } from '../raw-database.ts'
 import { readFailure, sqlError } from '../sql-error.ts'
 import { blankUnicodeSpaces } from '../../../sql/unicode-spaces.ts'
+import { ComputedNames } from './computed-names.ts'
 import { descriptionPrefix } from './description.ts'
 import type { FunctionLookup } from './function-lookup.ts'
 import type { Lookup } from './key-lookup.ts'
@@ -31,6 +31,7 @@ import {
 } from '../../../sql/outline.ts'
 import {
   checkEngineLog,
+  checkExternalResources,
   checkFunctions,
   checkKeywords,
   checkNestedCopy,
@@ -178,28 +179,20 @@ export class StatementClassifier implements Classifier {
   readonly uses = new TableUseReader((sql) => this.#queue.run(() => this.#parse(sql)))
   readonly #connection: duckdb.Connection
   readonly #lookup: FunctionLookup | null
+  readonly #computedNames = new ComputedNames()
   readonly #serialize: duckdb.PreparedStatement
-  readonly #bySql = new LruMap<OutlinedInspection>(CACHE_ENTRIES_MAX)
+  readonly #bySql = createCache<OutlinedInspection>(CACHE_ENTRIES_MAX)
   /**
    * Callers of one outline share the inspection, also while it is under way. It is null if the
    * outline does not decide.
    */
-  readonly #byOutline = new LruMap<Promise<Inspection | null>>(CACHE_ENTRIES_MAX)
+  readonly #byOutline = createCache<Promise<Inspection | null>>(CACHE_ENTRIES_MAX)
   /** Counts catalog changes. An inspection that began before the latest change is not cached. */
   #changes = 0
   readonly #queue = new Semaphore({
     slots: 1,
     waitingMax: WAITING_STATEMENTS_MAX,
     abortError: cancelledError,
-  })
-  readonly #names = new ReleasedNames({
-    parse: (sql) => this.#call('json_serialize_sql', sql),
-    print: (tree) =>
-      this.#call('json_deserialize_sql', tree).catch((error: unknown) => {
-        if (error instanceof MeshError) throw error
-        // The tree may be too deep. The statement itself can still run.
-        return null
-      }),
   })
 
   private constructor(
@@ -248,19 +241,12 @@ export class StatementClassifier implements Classifier {
         ...(shared ?? (await this.#inspect(outline.tokens, sql, (text) => text))),
         outline: shared === null ? sql : outline.text,
       }
+      const query = this.#lookup?.query
+      if (query) await this.#computedNames.check(sql, (text) => this.#queue.run(() => query(text)))
       if (signal?.aborted === true) throw cancelledError()
       if (sql.length <= CACHED_CHARACTERS_MAX && changes === this.#changes)
         this.#bySql.set(sql, inspection)
       return inspection
-    } catch (error) {
-      throw error instanceof MeshError ? notStarted(error) : error
-    }
-  }
-
-  /** Adds the released names of columns to a statement that has been inspected. */
-  async name(sql: string): Promise<NamedSql> {
-    try {
-      return await this.#names.apply(sql)
     } catch (error) {
       throw error instanceof MeshError ? notStarted(error) : error
     }
@@ -281,6 +267,7 @@ export class StatementClassifier implements Classifier {
 
   forget(): void {
     this.#changes++
+    this.#computedNames.forget()
     this.#bySql.clear()
     this.#byOutline.clear()
   }
@@ -335,6 +322,7 @@ export class StatementClassifier implements Classifier {
     if (statements === 0) throw emptyStatement()
     checkNestedCopy(tokens)
     checkEngineLog(tokens)
+    checkExternalResources(tokens)
     const explained = explainPrefix(tokens)
     const body = tokens.slice(explained)
     const from = explained === 0 ? 0 : (body[0]?.start ?? sql.length)
@@ -437,19 +425,6 @@ export class StatementClassifier implements Classifier {
       if (changesRows || (await this.#areWriting(functions, depth + 1))) return true
     }
     return false
-  }
-
-  /** Calls a function of DuckDB from text to text. */
-  #call(name: string, text: string): Promise<string> {
-    return this.#queue.run(async () => {
-      const statement = await duckdb.prepare(this.#connection, `SELECT ${name}($1::VARCHAR)`)
-      try {
-        duckdb.bind_varchar(statement, 1, text)
-        return (await strings(await duckdb.execute_prepared(statement)))[0]?.[0] ?? ''
-      } finally {
-        duckdb.destroy_prepare_sync(statement)
-      }
-    })
   }
 
   async #parse(sql: string): Promise<StatementTree> {

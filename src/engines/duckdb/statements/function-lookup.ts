@@ -7,6 +7,8 @@ import { sqlString } from '../../../sql/quoting.ts'
 export interface FunctionLookup {
   /** Bodies of a macro as SELECT statements; null when there is none of that name. */
   macroBodies(name: string): Promise<readonly string[] | null>
+  /** Reads the catalog. Absent if the database has no temporary tables of sessions. */
+  readonly query?: (sql: string) => Promise<string[][]>
   close(): void
 }
 
@@ -17,13 +19,13 @@ export const NO_MACROS: FunctionLookup = {
 }
 
 export function macroLookup(connection: duckdb.Connection): FunctionLookup {
+  const query = async (sql: string): Promise<string[][]> =>
+    await strings(await duckdb.query(connection, sql))
   return {
+    query,
     macroBodies: async (name) => {
-      const rows = await strings(
-        await duckdb.query(
-          connection,
-          `SELECT function_type, macro_definition FROM duckdb_functions() WHERE NOT internal AND lower(function_name) = lower(${sqlString(name)})`,
-        ),
+      const rows = await query(
+        `SELECT function_type, macro_definition FROM duckdb_functions() WHERE NOT internal AND lower(function_name) = lower(${sqlString(name)})`,
       )
       return rows.length === 0
         ? null

@@ -3,7 +3,6 @@ import duckdb from '@duckdb/node-bindings'
 import type { EngineRequest } from '../../engine.ts'
 import { type CallerRules, useCallerRules } from '../connections/caller-rules.ts'
 import type { QueryRun } from '../connections/query-run.ts'
-import { type NamedSql, prepareNamed } from '../names/released-names.ts'
 import { bindParameters } from '../parameters/bind-parameters.ts'
 import { strings } from '../raw-database.ts'
 import { OpenResult } from '../results/open-result.ts'
@@ -17,8 +16,8 @@ import { checkStatementType, leavesConnectionState } from './statement-policy.ts
 const SNAPSHOT_MS = 200
 const KEPT_CHARACTERS_MAX = 8_192
 
-/** A request whose `sql` has the released names of columns, and no prefix of a description. */
-export interface NamedRequest extends EngineRequest, NamedSql {
+/** A request whose `sql` has no prefix of a description. */
+export interface InspectedRequest extends EngineRequest {
   readonly inspection: OutlinedInspection
 }
 
@@ -46,7 +45,7 @@ export function queryOn(run: Pick<QueryRun, 'call'>): Query {
 /** @throws MeshError ERR_SQL, ERR_QUERY_CANCELLED; the engine's own error */
 export async function openStatement(
   run: Pick<QueryRun, 'connection' | 'call' | 'opened'>,
-  request: NamedRequest,
+  request: InspectedRequest,
   options: OpenOptions,
 ): Promise<OpenStatement> {
   return await openAs(run, request, await openingOf(run, request, options), options)
@@ -55,7 +54,7 @@ export async function openStatement(
 /** @throws the engine's own error */
 export async function openingOf(
   run: Pick<QueryRun, 'call'>,
-  request: NamedRequest,
+  request: InspectedRequest,
   { isWhole, schema }: OpenOptions,
 ): Promise<Opening> {
   const { sql, parameters, inspection } = request
@@ -73,7 +72,7 @@ export async function openingOf(
 /** @throws as `openStatement` */
 export async function openAs(
   run: Pick<QueryRun, 'connection' | 'call' | 'opened'>,
-  request: NamedRequest,
+  request: InspectedRequest,
   { isWhole, preparing }: Opening,
   { schema, onBegun }: Omit<OpenOptions, 'isWhole'>,
 ): Promise<OpenStatement> {
@@ -94,7 +93,7 @@ export async function openAs(
 
   const isKept = preparing === 'kept' && schema !== null
   const prepare = async (): Promise<duckdb.PreparedStatement> =>
-    (await prepareStatement(run, request, request)).statement
+    (await prepareStatement(run, sql, request)).statement
   const statement = await (isKept
     ? run.connection.kept(schema, `${timeZone} ${dividesIntegers} ${sql}`, prepare)
     : prepare())
@@ -117,13 +116,13 @@ export async function openAs(
 /** Preparing also refuses several statements, and one of a forbidden kind. @throws as above */
 export async function prepareStatement(
   run: Pick<QueryRun, 'call'>,
-  text: Pick<NamedSql, 'sql'> & Partial<NamedSql>,
+  sql: string,
   rules?: CallerRules,
 ): Promise<{ statement: duckdb.PreparedStatement; type: duckdb.StatementType }> {
   const statement = await run.call(async (connection) => {
     // Apply the settings first: DuckDB evaluates constants while it prepares.
     await useCallerRules(connection, rules)
-    return await prepareNamed(text, (sql) => duckdb.prepare(connection, sql))
+    return await duckdb.prepare(connection, sql)
   })
   const type = duckdb.prepared_statement_type(statement)
   checkStatementType(type)
@@ -131,7 +130,7 @@ export async function prepareStatement(
 }
 
 /** Whether a text can only be one statement about rows, without parameters. PIVOT makes several. */
-function needsNoPreparing({ sql, aliases, parameters }: NamedRequest): boolean {
-  if (parameters.length > 0 || aliases.length > 0) return false
+function needsNoPreparing({ sql, parameters }: InspectedRequest): boolean {
+  if (parameters.length > 0) return false
   return /^(?:SELECT|INSERT|UPDATE|DELETE) /i.test(sql) && !/[;$?]|pivot/i.test(sql)
 }

@@ -60,6 +60,8 @@ const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
   'write_log',
   'enable_profiling',
   'disable_profiling',
+  'add_grammar_extension',
+  'remove_grammar_extension',
   'json_execute_serialized_sql',
   'query',
 ])
@@ -98,6 +100,18 @@ export function checkEngineLog(tokens: readonly SqlToken[]): void {
   )
   if (named !== undefined)
     throw refusal('duckdb_logs is not allowed here', 'Look at the log of the node.', named.start)
+}
+
+/** Refuses `SHOW EXTERNAL RESOURCES`, which DuckDB parses as a query. @throws MeshError ERR_SQL */
+export function checkExternalResources(tokens: readonly SqlToken[]): void {
+  const shown = tokens.find(
+    ({ text }, at) =>
+      text === 'EXTERNAL' &&
+      tokens[at + 1]?.text === 'RESOURCES' &&
+      (tokens[at - 1]?.text === 'SHOW' || tokens[at - 2]?.text === 'SHOW'),
+  )
+  if (shown !== undefined)
+    throw refusal('SHOW EXTERNAL RESOURCES is not allowed here', FILES, shown.start)
 }
 
 /**

@@ -3,7 +3,7 @@
  * their names in lower case, without a schema. A statement without a tree, such as a MERGE, counts
  * for every name in its text.
  */
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { isMapping } from '../../../base/json-fields.ts'
 import { SqlLexer } from '../../../sql/lexer.ts'
 import { nameValue, stringValue } from '../../../sql/quoting.ts'
@@ -44,7 +44,7 @@ const WRAPPER = 'reedbase statement'
 
 export class TableUseReader {
   readonly #parse: (sql: string) => Promise<StatementTree>
-  readonly #known = new LruMap<TableUses>(CACHE_ENTRIES_MAX, 32 * PARSED_CHARACTERS_MAX)
+  readonly #known = createCache<TableUses>(CACHE_ENTRIES_MAX, 32 * PARSED_CHARACTERS_MAX)
 
   constructor(parse: (sql: string) => Promise<StatementTree>) {
     this.#parse = parse
@@ -69,7 +69,9 @@ function usesInTree(tree: StatementTree): TableUses {
   const nodes = [...nodesOf(tree)]
   const { functions, references, changesRows } = readTree(tree)
   const changes = nodes.flatMap(changesOf)
-  const isBeyondRows = references.readsCatalog || nodes.some(readsBeyondRows)
+  // A checkpoint may change the row ids of an unchanged table. An update keeps checkpoints away.
+  const mayLoseRowIds = nodes.some(isRowId) && !changes.some(([, change]) => change === 'update')
+  const isBeyondRows = references.readsCatalog || mayLoseRowIds || nodes.some(readsBeyondRows)
   const names = [...references.read, ...changes.map(([table]) => table)]
   return {
     changes,
@@ -105,11 +107,14 @@ function changesOf(node: Node): TableChange[] {
   return changes.map((change) => [fold(path.at(-1) ?? '') || ANY, change])
 }
 
-/** A checkpoint may change row ids without a change of the table. */
-function readsBeyondRows({ type, function: source, column_names: path }: Node): boolean {
+function readsBeyondRows({ type, function: source }: Node): boolean {
   if (type === 'TABLE_FUNCTION')
     return !PURE_SOURCES.test(String((source as Node)['function_name']))
-  return type === 'SHOW_REF' || (Array.isArray(path) && path.some((name) => /^rowid$/i.test(name)))
+  return type === 'SHOW_REF'
+}
+
+function isRowId({ column_names: path }: Node): boolean {
+  return Array.isArray(path) && path.some((name) => /^rowid$/i.test(name))
 }
 
 function usesByNames(sql: string): TableUses {

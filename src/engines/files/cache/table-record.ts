@@ -2,6 +2,7 @@
  * The cache's metadata for a table. It is stored as the comment of the table in DuckDB, so that it
  * is committed with the rows.
  */
+import { parseJson } from '../../../base/json-fields.ts'
 import type { ReadTable } from '../types.ts'
 import type { TableSettings } from '../../file-tables.ts'
 import type { ContentSums } from './content-sums.ts'
@@ -33,12 +34,8 @@ export const READ_RULES = 12
 
 /** Returns null for a comment that is not a record of the current `READ_RULES`. */
 export function parseRecord(comment: string): TableRecord | null {
-  try {
-    const record = JSON.parse(comment) as TableRecord | null
-    return record?.rules === READ_RULES ? record : null
-  } catch {
-    return null // Written by a person or by another version.
-  }
+  const record = parseJson(comment) as TableRecord | null | undefined
+  return record?.rules === READ_RULES ? record : null
 }
 
 export function isCurrent(

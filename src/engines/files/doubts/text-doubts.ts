@@ -1,8 +1,8 @@
 /** Finds the doubts about text that concern one query, or one table as a whole. */
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { isMapping } from '../../../base/json-fields.ts'
 import type { StatementClassifier } from '../../duckdb/statements/classifier.ts'
-import type { NamedRequest } from '../../duckdb/statements/open-statement.ts'
+import type { InspectedRequest } from '../../duckdb/statements/open-statement.ts'
 import type { TableColumn, TableNotice } from '../../file-tables.ts'
 import { QUOTED_NUMBERS } from '../json/json-columns.ts'
 import type { Pair } from '../order/spellings.ts'
@@ -54,16 +54,16 @@ const CACHED_CHARS_MAX = 8192
 
 export class TextDoubts {
   readonly #parser: Pick<StatementClassifier, 'tree'>
-  readonly #trees = new LruMap<unknown>(STATEMENTS_MAX)
+  readonly #trees = createCache<{ readonly tree: unknown }>(STATEMENTS_MAX)
   /** Most statements compare no suspected text, and then need no tree of their own. */
-  readonly #outlines = new LruMap<Compared>(STATEMENTS_MAX)
+  readonly #outlines = createCache<Compared>(STATEMENTS_MAX)
 
   constructor(parser: Pick<StatementClassifier, 'tree'>) {
     this.#parser = parser
   }
 
   /** @param tables the tables that the query reads */
-  async find(request: NamedRequest, tables: readonly JudgedTable[]): Promise<TextNotices> {
+  async find(request: InspectedRequest, tables: readonly JudgedTable[]): Promise<TextNotices> {
     const notices = new Map<string, TableNotice[]>()
     if (tables.every(({ texts }) => texts.length === 0)) return notices
     const said = new Set<string>()
@@ -94,7 +94,7 @@ export class TextDoubts {
   }
 
   async #uses(
-    { written: sql, inspection: { outline } }: NamedRequest,
+    { sql, inspection: { outline } }: InspectedRequest,
     tables: readonly JudgedTable[],
     read: ReadonlyArray<Found<Cells>>,
   ): Promise<TextUse[]> {
@@ -117,8 +117,8 @@ export class TextDoubts {
   }
 
   async #usesOf(sql: string, names: ReadonlyMap<string, readonly string[]>): Promise<TextUse[]> {
-    const statements = this.#trees.get(sql) ?? (await this.#parser.tree(sql))
-    if (sql.length <= CACHED_CHARS_MAX) this.#trees.set(sql, statements)
+    const statements = this.#trees.get(sql)?.tree ?? (await this.#parser.tree(sql))
+    if (sql.length <= CACHED_CHARS_MAX) this.#trees.set(sql, { tree: statements })
     return statements === null ? [] : findUses(statements, names)
   }
 }
@@ -281,7 +281,7 @@ function fieldsOf(label: string, { column }: Origin): string[] {
 
 function givenTexts(
   { literal, parameter }: Origin,
-  parameters: NamedRequest['parameters'],
+  parameters: InspectedRequest['parameters'],
 ): string[] {
   if (parameter === undefined) return textsIn(literal)
   const key = Array.isArray(parameters) ? String(Number(parameter) - 1) : parameter

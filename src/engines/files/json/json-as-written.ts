@@ -1,4 +1,5 @@
 /** Keeps values as the file spells them, in the columns that `types` sets to text or JSON. */
+import { parseJson } from '../../../base/json-fields.ts'
 import type { TableSettings } from '../../file-tables.ts'
 import { typeFamily } from '../columns/type-cuts.ts'
 import { configuredType } from '../columns/typed-columns.ts'
@@ -30,13 +31,8 @@ export function reprintedKeys(
 
 /** Whether a token is a string with a list or an object in it, as exports of JSON columns have. */
 function holdsDocument(token: string): boolean {
-  if (!/^"\s*[[{]/.test(token)) return false
-  try {
-    JSON.parse(JSON.parse(token) as string)
-    return true
-  } catch {
-    return false // A text such as "[draft]".
-  }
+  const text = /^"\s*[[{]/.test(token) ? parseJson(token) : null
+  return typeof text === 'string' && parseJson(text) !== undefined
 }
 
 function quoted(value: string, type: WrittenType | undefined): string {

@@ -3,7 +3,8 @@
  * hashed in the background on request, once after each write. A report waits at most a second for
  * that. In files above 256 MiB, rows are only counted.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
+import { systemClock } from '../../../base/time/system-clock.ts'
+import { waitAtMost } from '../../../base/time/clock.ts'
 import duckdb from '@duckdb/node-bindings'
 import type { TableColumn, TableDigest, TableReport } from '../../file-tables.ts'
 import { background } from '../../../base/background.ts'
@@ -91,10 +92,7 @@ export class DatabaseTables {
   async reports(): Promise<TableReport[]> {
     const state = this.#current()
     const tables = await this.#tablesOf(state)
-    const waiting = new AbortController()
-    const late = sleep(WAIT_MS_MAX, undefined, { signal: waiting.signal }).catch(() => undefined)
-    await Promise.race([this.#read(state), late])
-    waiting.abort()
+    await waitAtMost(systemClock, WAIT_MS_MAX, this.#read(state))
     return tables.map((table) => ({
       name: table.name,
       state: 'ready',

@@ -2,8 +2,10 @@
  * The tables of a database of data files. Before a query runs, the tables that it reads are brought
  * up to date with their files.
  */
+import { systemClock } from '../../../base/time/system-clock.ts'
+import { waitAtMost } from '../../../base/time/clock.ts'
 import { createHash } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { raceSignal } from 'race-signal'
 import { MeshError } from '../../../base/errors.ts'
 import { background } from '../../../base/background.ts'
 import type { TableDigest, TableReport, TableSettings } from '../../file-tables.ts'
@@ -26,7 +28,6 @@ import { HASHED_BYTES_MAX } from './table-digest.ts'
 import { TableRefresher } from './table-refresher.ts'
 import type { TableRecord } from '../cache/table-record.ts'
 import type { Store } from '../cache/table-store.ts'
-import { unlessAborted } from '../../../base/unless-aborted.ts'
 import { HeldTables } from './held-tables.ts'
 import type { TableDoubts } from './table-doubts.ts'
 
@@ -135,7 +136,7 @@ export class LiveTables {
         if (this.#closing.signal.aborted) throw closedError()
         const listing = this.#list()
         if (listing !== null) {
-          await unlessAborted(listing, signal, cancelledBeforeStart)
+          await raceSignal(listing, signal, { translateError: cancelledBeforeStart })
           continue
         }
         const all = wanted()
@@ -155,8 +156,9 @@ export class LiveTables {
           waitingFor.add(table)
         }
         const refreshed = Promise.all(changed.map((table) => this.#refresher.refresh(table)))
-        const wait = this.#deps.serveStaleMs === null ? refreshed : soon(refreshed)
-        await unlessAborted<unknown>(wait, signal, cancelledBeforeStart)
+        const wait =
+          this.#deps.serveStaleMs === null ? refreshed : waitAtMost(systemClock, POLL_MS, refreshed)
+        await raceSignal<unknown>(wait, signal, { translateError: cancelledBeforeStart })
       }
     } finally {
       for (const table of waitingFor) table.wanted--
@@ -384,15 +386,6 @@ function withNeed(tables: readonly LiveTable[], needs: Wanted['needs']): Wanted[
 
 function permissionError(message: string, nextStep: string): MeshError {
   return new MeshError('ERR_SQL', message, { nextStep, details: { kind: 'Permission' } })
-}
-
-async function soon(refreshed: Promise<unknown>): Promise<void> {
-  const timer = new AbortController()
-  try {
-    await Promise.race([refreshed, sleep(POLL_MS, undefined, { signal: timer.signal })])
-  } finally {
-    timer.abort()
-  }
 }
 
 function cancelledBeforeStart(): Error {

@@ -49,9 +49,10 @@ export class TableWrites {
       const stats = await settledStats(paths, {
         isText: files.format === 'text' && this.#unfinished.size === 0,
       })
+      // A search for writers can be slow, and only one that began after the deadline ends the wait.
+      const wallMs = Date.now()
       this.#check(listed, stats)
       const isAppended = this.#unfinished.size > 0 ? null : await this.#compare(listed, stats)
-      const wallMs = Date.now()
       deadlineMs ??= [...this.#unfinished.values()].reduce(
         (latest, { waitUntilMs }) => Math.max(latest, waitUntilMs),
         0,

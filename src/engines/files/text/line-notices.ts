@@ -144,7 +144,7 @@ export interface LineFinding {
 /** Maximum number of ranges of each kind that get a notice of their own. */
 const NAMED_RANGES_MAX = 10
 
-interface LineRange {
+export interface LineRange {
   readonly first: number
   last: number
   /** Fewer than the range has if it stands for several ranges. */

@@ -8,7 +8,7 @@ import { columnNames } from '../columns/column-names.ts'
 import { ColumnSums } from './column-sums.ts'
 import type { EmptyCells } from './empty-cells.ts'
 import type { TextLayout } from './layout.ts'
-import type { LineKind, LineNotices } from './line-notices.ts'
+import type { LineKind, LineNotices, LineRange } from './line-notices.ts'
 import { isMisfit } from './row-formats.ts'
 import { resemblesHeader } from './second-header.ts'
 import { hasNamesOf, withoutByteOrderMark } from './table-start.ts'
@@ -26,13 +26,6 @@ const DATE_START = /^\d{4}-\d\d-\d\d|^\d\d[./]\d\d[./]\d{4}/
 const FILLED_MIN = 2
 const REMARK = /^(?:#|--|\/\/|```)/
 
-/** Lines without values, which are rows once a row with values follows. */
-interface ValuelessLines {
-  readonly first: number
-  last: number
-  count: number
-}
-
 export class TableRows {
   readonly #layout: TextLayout
   readonly #settings: TableSettings
@@ -46,7 +39,7 @@ export class TableRows {
   #places: number[] | null = null
   /** The last records, which the setting `footer` leaves out. */
   #footer: TextRecord[] = []
-  #valueless: ValuelessLines | null = null
+  #valueless: LineRange | null = null
   #isAfterGap = false
   /** The last row, and whether a line without values stands above it. */
   #last: { readonly record: TextRecord; readonly isAfterGap: boolean } | null = null

@@ -5,10 +5,6 @@
  */
 import type { Position } from '../../../query-protocol/core/position.ts'
 
-/** `age` counts from the next transaction ID, and assigns none. Nodes before 0.7 ask for it. */
-export const NEXT_TRANSACTION_QUERY = `SELECT id + pg_catalog.age((id % 4294967296)::text::xid)
-  FROM pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot()) AS id`
-
 const LANDMARKS_MAX = 64
 /** Beyond these limits, the replica has to reach the position itself. */
 const EXAMINED_MAX = 4_096

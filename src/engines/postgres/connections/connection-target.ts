@@ -64,6 +64,13 @@ export interface WatchedServer {
 
 export interface FoundServer {
   readonly endpoint: ServerEndpoint
+  /** Set with `sslmode=prefer`, where each connection asks for TLS anew. */
+  readonly preferred?: {
+    /** The same server with TLS. */
+    readonly endpoint: ServerEndpoint
+    /** Whether the last connection got TLS. */
+    isUsed: boolean
+  }
   /** How often the address had moved to another server before. */
   readonly moves?: number | undefined
   /** How the server reads a date such as 01/02/2024: MDY, DMY or YMD. Null: unknown. */

@@ -18,7 +18,8 @@ import { cut, GRACE_MS, QueryRun, type RunClient } from './query-run.ts'
 import { commitOn, commitPreparedOn, succeedsInGrace } from './transaction-end.ts'
 import { limitOf } from './server-session.ts'
 import { clearingAtEnd, clearSession } from './mesh-client.ts'
-import { Savepoints, type StatementTraits } from '../statements/statement-traits.ts'
+import { Savepoints } from './savepoints.ts'
+import type { SavepointStep } from '../statements/statement-facts.ts'
 import { cancelledError, transactionBusyError, abortedError } from '../../engine-errors.ts'
 
 export interface PostgresTransactionDeps {
@@ -40,7 +41,7 @@ export interface PostgresTransactionDeps {
   readonly positionIn?: PositionReader | undefined
   readonly onLost?: ((error: MeshError) => void) | undefined
   /** Never throws: `start` reports an invalid statement. */
-  readonly traitsOf: (sql: string) => Promise<StatementTraits | null>
+  readonly savepointOf: (sql: string) => Promise<SavepointStep | null>
   /** Runs a statement up to its first batch; throws MeshError. */
   readonly start: (statement: QueryRun, request: EngineRequest) => Promise<EngineResult>
 }
@@ -129,10 +130,9 @@ export class PostgresTransaction implements EngineTransaction {
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {
-    const { on, cancel, start, traitsOf } = this.#deps
-    const traits = await traitsOf(request.sql)
+    const { on, cancel, start, savepointOf } = this.#deps
+    const savepoint = await savepointOf(request.sql)
     if (this.#statement?.isEnding === true) await this.#statement.end()
-    const savepoint = traits?.savepoint ?? null
     this.#checkIdle(savepoint?.step === 'return')
     if (this.#preparedAs !== null) throw transactionBusyError()
     if (request.signal.aborted) {

@@ -11,6 +11,7 @@ import { connectFirst } from '../../../base/net/connect-first.ts'
 import { resolveName } from '../../../base/net/resolve-name.ts'
 import { systemClock } from '../../../base/time/system-clock.ts'
 import { directSocket } from '../../../base/streams/direct-socket.ts'
+import { codeOf } from '../error-fields.ts'
 import { parametersOf } from '../target/connection-parameters.ts'
 import type { SessionAttributes } from '../target/parameter-names.ts'
 import {
@@ -21,6 +22,7 @@ import {
 } from '../target/server-addresses.ts'
 import { guardLogin, keepServerName } from './connection-guard.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
+import { offersTls } from './offers-tls.ts'
 import { readPassFile } from './pass-file.ts'
 import { passwordOf, type RoleLogin, untrustedError, verdictOf } from './role-login.ts'
 import { useOwnProof } from './scram-client.ts'
@@ -77,7 +79,7 @@ export function clientConfig(
   const parameters = parametersOf(target)
   const endpoint = found?.endpoint ?? (endpointsOf(parameters)[0] as ServerEndpoint)
   const { host, address, port } = endpoint
-  const tls = renewedTls(endpoint, parameters)
+  const tls = renewedTls(found?.preferred?.endpoint ?? endpoint, parameters)
   const user = userOf(target, parameters)
   const database = parameters['dbname'] ?? user
   const binding = parameters['channel_binding']
@@ -207,6 +209,7 @@ export class MeshClient extends pg.Client {
   isShared = false
   /** Set while the client looks for the address of a name, before `pg` knows of a connection. */
   #search: AbortController | null = null
+  #isNegotiating = false
 
   constructor(config: MeshClientConfig) {
     super(config)
@@ -223,28 +226,62 @@ export class MeshClient extends pg.Client {
 
   /** Connects as libpq does: the timeout begins after the look-up, and each address has its own. */
   override async connect(): Promise<this> {
-    if (!this.host.startsWith('/') && isIP(this.host) === 0) await this.#connectByName()
+    const { preferred } = this.#config.found
+    if (preferred !== undefined) {
+      this.#isNegotiating = true
+      await this.#negotiate(preferred)
+      this.#isNegotiating = false
+    } else if (!this.host.startsWith('/') && isIP(this.host) === 0)
+      await this.#dial(this.#config.ssl !== false)
     await super.connect()
     return this
   }
 
   override async end(): Promise<void> {
     this.#search?.abort(new Error('Connection terminated'))
+    if (this.#isNegotiating) this.connection.stream.destroy()
     await super.end()
   }
 
+  /** Uses TLS if the server offers it now, and accepts this login with it. */
+  async #negotiate(preferred: NonNullable<FoundServer['preferred']>): Promise<void> {
+    const { found, connectionTimeoutMillis: timeoutMs = CONNECT_TIMEOUT_MS } = this.#config
+    const { isUsed } = preferred
+    const isOffered = await offersTls(await this.#dial(isUsed), timeoutMs)
+    if (isOffered && isUsed) {
+      // `pg` then begins with the handshake, and does not ask again.
+      for (const part of [this, this.connection]) Object.assign(part, { sslNegotiation: 'direct' })
+      return
+    }
+    let usesTls = false
+    if (isOffered) {
+      // A client of `pg` logs in only once, so another one learns whether pg_hba.conf allows TLS.
+      const asked = this.connection.stream
+      const { preferred: _, ...fixed } = found
+      const trial = new MeshClient({ ...this.#config, found: fixed }).on('error', () => undefined)
+      usesTls = await trial.connect().then(
+        () => true,
+        (error: unknown) => codeOf(error) !== '28000',
+      )
+      await trial.end()
+      await this.#dial(usesTls).finally(() => asked.destroy())
+    }
+    preferred.isUsed = usesTls
+    if (!usesTls) for (const part of [this, this.connection]) Object.assign(part, { ssl: false })
+  }
+
   /** Gives `pg` a socket that is connected already. */
-  async #connectByName(): Promise<void> {
+  async #dial(isForTls: boolean): Promise<Socket> {
     const { connection, port } = this
-    const { ssl, connectionTimeoutMillis: timeoutMs = CONNECT_TIMEOUT_MS } = this.#config
+    const { connectionTimeoutMillis: timeoutMs = CONNECT_TIMEOUT_MS } = this.#config
     const search = (this.#search = new AbortController())
     // Callers cut a client by destroying its socket.
     const unused = connection.stream.once('close', () => {
       search.abort(new Error('Connection terminated'))
     })
     const lookup = { clock: systemClock, signal: search.signal }
-    const createSocket = ssl === false ? directSocket : (): Socket => new Socket()
-    const addresses = await resolveName(this.host, lookup)
+    const createSocket = isForTls ? (): Socket => new Socket() : directSocket
+    const addresses = isIP(this.host) === 0 ? await resolveName(this.host, lookup) : [this.host]
     const attempts = { ...lookup, port, timeoutMs, createSocket }
     const { socket, address } = await connectFirst(addresses, attempts)
     if (unused.destroyed || search.signal.aborted) {
@@ -259,6 +296,7 @@ export class MeshClient extends pg.Client {
     Object.assign(connection, { stream: socket })
     // A cancel request must reach this very server, without another look-up.
     this.host = address
+    return socket
   }
 
   /** Returns a client for a second connection with the same login. */

@@ -4,7 +4,7 @@
  */
 import { readFile, stat } from 'node:fs/promises'
 import { MeshError } from '../../../base/errors.ts'
-import { decodeSettings } from '../../../base/files/text-encoding.ts'
+import { decodeSettings } from '../../../base/files/settings-text.ts'
 
 export interface PassFileKey {
   readonly host: string
@@ -33,7 +33,7 @@ export async function readPassFile(path: string, key: PassFileKey): Promise<stri
     const { mode, size } = await stat(path)
     if ((mode & OTHERS_MODE) !== 0) throw refuse('may be read by others')
     if (size > FILE_BYTES_MAX) throw refuse('is larger than 1 MiB')
-    text = decodeSettings(await readFile(path))
+    text = decodeSettings(await readFile(path), path, 'ERR_DATABASE_PATH')
   } catch (error) {
     throw error instanceof MeshError
       ? error

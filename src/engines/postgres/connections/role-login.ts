@@ -1,4 +1,4 @@
-/** Logs in to the server as a client's own role (`roles=server`), and reports its verdict. */
+/** Logs in to the server as a client's own role, and reports its verdict. */
 import { hash } from 'node:crypto'
 import { MeshError } from '../../../base/errors.ts'
 import { codeOf } from '../error-fields.ts'
@@ -14,6 +14,14 @@ export interface RoleLogin {
   readonly mayBeTrusted: boolean
   /** A server has accepted this client. Until then, it must meet the present terms of a login. */
   readonly isAccepted?: boolean
+  /** Absent for the client of a peer. */
+  readonly client?: RoleClient
+}
+
+export interface RoleClient {
+  isOpen(): boolean
+  /** The server has ended a connection of the role, perhaps to lock this client out. */
+  handleTerminated(): void
 }
 
 const hashes = new WeakMap<RoleLogin, string>()
@@ -44,7 +52,6 @@ export function roleRefusal(
 ): MeshError {
   return new MeshError('ERR_SQL', message, {
     details: { refusedLogin: sqlState, detail: detail ?? null, hint: hint ?? null, started: 'no' },
-    // A node of an older release shows only this to its client.
     ...(hint !== undefined && { nextStep: hint }),
   })
 }
@@ -85,17 +92,10 @@ export function untrustedError({ user }: RoleLogin): MeshError {
   )
 }
 
-/** The error for a session that does not fit the `roles` in the URL at a node. */
-export function rolesMismatch(database: string, node: string, hasRole: boolean): MeshError {
-  return hasRole
-    ? roleRefusal(
-        INVALID_AUTHORIZATION,
-        `${node} does not have roles=server for database "${database}", so it cannot run this session as its role`,
-        { hint: 'Upgrade all nodes of the database, and add roles=server to its URL at each.' },
-      )
-    : roleRefusal(
-        INVALID_AUTHORIZATION,
-        `${node} has roles=server for database "${database}", and this session has not logged in as a role`,
-        { hint: 'Connect again. If that fails, upgrade the node that the client connects to.' },
-      )
+export function roleRequired(database: string): MeshError {
+  return roleRefusal(
+    INVALID_AUTHORIZATION,
+    `the node beside the server has roles=server for database "${database}", and this session has not logged in as a role`,
+    { hint: 'Connect again.' },
+  )
 }

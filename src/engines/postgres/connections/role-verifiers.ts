@@ -84,7 +84,6 @@ export class RoleVerifiers {
   }
 
   async #read(user: string): Promise<Row | undefined> {
-    if (this.#deps.target.roles !== 'server') return undefined
     const row = await (await (this.#source ??= this.#findSource()))?.(user)
     if (row !== undefined || performance.now() - this.#sourceMs < UNVERSIONED_MS) return row
     return await (

@@ -115,6 +115,7 @@ export class ServerSearch implements WatchClient {
       this.login = isDirect ? await loginOf(client, endpoint) : undefined
       const found: FoundServer = {
         ...opened.found,
+        ...preferenceOf(target, endpoint),
         moves: target.choice.moves,
         dateOrder: dateOrderIn(dateStyle),
         onUnfit: (error) => {
@@ -200,6 +201,15 @@ export class ServerSearch implements WatchClient {
     this.#repeated?.tell()
     await this.#client?.end()
   }
+}
+
+function preferenceOf(target: ConnectionTarget, at: ServerEndpoint): Partial<FoundServer> {
+  const parameters = parametersOf(target)
+  if ((parameters['sslmode'] ?? 'prefer') !== 'prefer') return {}
+  const endpoint = endpointsOf(parameters).find(
+    (other) => other.tls !== null && addressOf(other) === addressOf(at),
+  )
+  return endpoint === undefined ? {} : { preferred: { endpoint, isUsed: at.tls !== null } }
 }
 
 async function loginOf(client: MeshClient, at: ServerEndpoint): Promise<WatchLogin | undefined> {

@@ -67,6 +67,9 @@ export interface SocketUser {
   handleClosed?(): void
 }
 
+/** Begins the SQLSTATE field of the last message before a shutdown, or after a process's crash. */
+export const ENDING_FIELD = Buffer.from('\0C57P0')
+
 interface Exchange {
   readonly receiver: RowReceiver
   error: Error | null
@@ -89,6 +92,8 @@ interface Read extends Exchange {
 type Client = pg.Client & { readonly readyForQuery?: boolean }
 
 export class ServerSession implements MessageHandler {
+  /** The warning with which a server ends all sessions at once. */
+  #lastWord: Error | null = null
   readonly #client: Client
   readonly #socket: Socket
   readonly #reader = new MessageReader()
@@ -107,7 +112,7 @@ export class ServerSession implements MessageHandler {
   #isClosed = false
   readonly #onClosed = guarded((): void => {
     this.#isClosed = this.isDirty = true
-    this.#end(this.#run?.error ?? new Error('the server closed the connection'))
+    this.#end(this.#run?.error ?? this.#lastWord ?? new Error('the server closed the connection'))
     this.#borrower?.handleClosed?.()
   })
 
@@ -244,6 +249,7 @@ export class ServerSession implements MessageHandler {
 
   handleMessage(type: string, body: Buffer): void {
     const run = this.#run
+    if (type === 'N' && body.includes(ENDING_FIELD)) this.#lastWord = readError(body)
     if (run === null) return
     if ('statement' in run) this.#handleRead(run, type, body)
     else if (type === 'T') run.receiver.description = { columns: readColumns(body) }

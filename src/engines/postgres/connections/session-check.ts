@@ -28,6 +28,10 @@ const TUNING = /^(?:Query Tuning|Resource Usage \/ (?!Disk)|Reporting and Loggin
 
 /** Lifts the timeout of a role for the rest of a simple query. */
 export const NO_TIMEOUT = 'SET LOCAL statement_timeout = 0'
+/** SQLSTATEs of a timeout or a late cancel request. */
+export const INTERRUPTED: ReadonlySet<string | undefined> = new Set(['57014', '55P03'])
+/** A timeout of a millisecond may also end the statement that lifts it. */
+export const INTERRUPTIONS_MAX = 20
 /** The OID of the session's user, as SQL that needs no right to `pg_roles`. */
 export const SESSION_USER_OID = `pg_catalog.to_regrole(pg_catalog.quote_ident(session_user))::pg_catalog.oid`
 

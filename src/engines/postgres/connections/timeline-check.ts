@@ -9,7 +9,7 @@ import { replicaError } from '../../engine-errors.ts'
 import { codeOf } from '../error-fields.ts'
 import { STARTED_US, TIMELINE_QUERY } from '../server-reading.ts'
 import type { ClientPool, PoolUse } from '../pool/client-pool.ts'
-import type { PooledConnection } from '../pool/pooled-connection.ts'
+import { insist, type PooledConnection } from '../pool/pooled-connection.ts'
 import { NO_TIMEOUT } from './session-check.ts'
 
 /** A function is denied, not supported, or missing. */
@@ -54,7 +54,7 @@ export class TimelineCheck {
     const { inUse } = this.#failover
     if (inUse === null || this.isChecked(on, access)) return on
     try {
-      const lineage = (await this.#ask(pool, on, signal)) ?? inUse
+      const lineage = (await this.#ask(on, signal)) ?? inUse
       // The simple query has removed the session's unnamed statement.
       on.linkState?.prepared.delete('')
       if (!isCurrent(lineage, inUse)) throw replicaError(this.#database)
@@ -67,9 +67,9 @@ export class TimelineCheck {
   }
 
   /** Returns null if the server hides its timeline from this node's role, as from the watch. */
-  async #ask(pool: ClientPool, on: PooledConnection, signal: AbortSignal): Promise<Lineage | null> {
+  async #ask(on: PooledConnection, signal: AbortSignal): Promise<Lineage | null> {
     const ask = async (sql: string): Promise<readonly string[]> =>
-      (await pool.ask<string[]>(on.client, `${NO_TIMEOUT}; ${sql}`, signal))[0] ?? []
+      (await insist<string[]>(on.client, `${NO_TIMEOUT}; ${sql}`, signal))[0] ?? []
     try {
       const [system, timeline] = await ask(TIMELINE_QUERY)
       return { system: String(system), timeline: Number(timeline) }

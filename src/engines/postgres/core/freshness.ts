@@ -23,6 +23,8 @@ export interface PrimaryPosition {
 export interface ReplicaReading {
   /** A receiver is connected to a primary. */
   readonly hasReceiver: boolean
+  /** The server does not tell whether that receiver has got its connection yet. */
+  readonly mayBeConnecting?: boolean
   /** Time since the primary last sent something; null if unknown, as without `pg_monitor`. */
   readonly receiverSilentMs: number | null
   /** Positions in the log, in bytes; null when there is none. */
@@ -141,8 +143,8 @@ export class Freshness {
   }
 }
 
-function isHeard({ receiverSilentMs }: ReplicaReading): boolean {
-  return receiverSilentMs === null || receiverSilentMs <= SILENT_MS_MAX
+function isHeard({ receiverSilentMs, mayBeConnecting }: ReplicaReading): boolean {
+  return receiverSilentMs === null ? mayBeConnecting !== true : receiverSilentMs <= SILENT_MS_MAX
 }
 
 function maxOf(one: bigint | null, other: bigint | null): bigint {

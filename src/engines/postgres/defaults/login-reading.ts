@@ -15,6 +15,8 @@ export interface LoginReading extends LoginDefaults {
   readonly isDirect: boolean
   /** The server's name for the database. */
   readonly database: string
+  /** Settings of libraries that are not loaded. Once one is, it may refuse a login's value. */
+  readonly unloaded: ReadonlySet<string>
 }
 
 /** Returns the names that `ALTER ROLE` and `ALTER DATABASE` have set. Both arguments are SQL. */
@@ -34,8 +36,11 @@ const CUSTOM_NAMES_QUERY = `SELECT pg_catalog.lower(name) FROM pg_catalog.pg_fil
   WHERE name LIKE '%.%' EXCEPT SELECT pg_catalog.lower(name) FROM pg_catalog.pg_settings`
 const VALUES_QUERY = `SELECT asked.name,
     ${inHex('COALESCE(listed.setting, pg_catalog.current_setting(asked.name, true))')},
-    listed.source = 'client' OR (asked.name LIKE '%.%' AND listed.context <> 'user')
-      OR asked.name IN (${roleSettingsQuery(SESSION_USER_OID, 'pg_catalog.current_database()')})
+    listed.source = 'client'
+      OR asked.name IN (${roleSettingsQuery(SESSION_USER_OID, 'pg_catalog.current_database()')}),
+    asked.name LIKE '%.%' AND listed.context <> 'user',
+    listed.name IS NULL AND pg_catalog.split_part(asked.name, '.', 1) IN (
+      SELECT extname::pg_catalog.text FROM pg_catalog.pg_extension)
   FROM pg_catalog.unnest($1::pg_catalog.text[]) AS asked (name)
   LEFT JOIN pg_catalog.pg_settings AS listed ON pg_catalog.lower(listed.name) = asked.name`
 
@@ -45,8 +50,10 @@ function inHex(text: string): string {
 }
 
 export interface LoginQuestion {
-  /** Settings to read besides the classified ones. Absent: those of the configuration files. */
-  readonly names?: readonly string[]
+  /** Settings to read besides the classified ones. */
+  readonly names: readonly string[]
+  /** Whether to add the settings of the configuration files, if the role may see those. */
+  readonly withFiles?: boolean
   /** Parameters for the login. */
   readonly carried?: Defaults
 }
@@ -54,7 +61,7 @@ export interface LoginQuestion {
 /** @throws the server's or the network's error */
 export async function readLogin(
   target: ConnectionTarget,
-  { names, carried }: LoginQuestion,
+  { names, withFiles, carried }: LoginQuestion,
   signal: AbortSignal,
 ): Promise<LoginReading> {
   signal.throwIfAborted()
@@ -67,20 +74,27 @@ export async function readLogin(
   try {
     await client.connect()
     const [[pid, seesFiles, database] = []] = await client.ask(SESSION_QUERY)
-    const custom = names ?? (seesFiles === 't' ? (await client.ask(CUSTOM_NAMES_QUERY)).flat() : [])
-    const asked = new Set([...SETTING_CLASSES.keys(), ...custom])
+    const inFiles =
+      withFiles === true && seesFiles === 't' ? await client.ask(CUSTOM_NAMES_QUERY) : []
+    const asked = new Set([...SETTING_CLASSES.keys(), ...names, ...inFiles.flat()])
     const list = [...asked].filter((name) => name !== null && classOf(name) !== null)
     const [values, hidden] = [new Map(EXTENSION_DEFAULTS), new Set<string>()]
-    for (const [name, value, isHidden] of await client.ask(VALUES_QUERY, [`{${list.join()}}`])) {
+    const unloaded = new Set<string>()
+    const rows = await client.ask(VALUES_QUERY, [`{${list.join()}}`])
+    for (const [name, value, isHidden, isAdministrative, isUnloaded] of rows) {
       if (typeof name !== 'string') continue
       if (typeof value === 'string') values.set(name, fromHex(value))
       // The server does not tell where the value of an application's setting comes from.
       if (isHidden === 't' || config.options?.toLowerCase().includes(`${name}=`)) hidden.add(name)
+      if (SETTING_CLASSES.has(name)) continue
+      if (isAdministrative === 't') hidden.add(name)
+      if (isUnloaded === 't') unloaded.add(name)
     }
     await client.end()
     return {
       values,
       hidden,
+      unloaded,
       isDirect: Number(pid) === client.processID,
       database: fromHex(database),
     }

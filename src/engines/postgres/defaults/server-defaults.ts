@@ -14,15 +14,19 @@ import { dateOrderIn } from '../connections/session-check.ts'
 import { codeOf } from '../error-fields.ts'
 import { textOf } from '../server-error.ts'
 import type { ServerWatch } from '../server-watch.ts'
+import { NAMES_CHARACTERS_MAX } from './custom-names.ts'
 import { differencesOf, isSame, unmatchedOf, type Defaults } from './differences.ts'
 import { roleSettingsQuery, type LoginQuestion, type LoginReading } from './login-reading.ts'
 import { classOf, READ_ONLY_DEFAULT } from './setting-classes.ts'
 
-/** A server's defaults, here or at a peer. Both methods give null without an answer. */
+/** A server's defaults, here or at a peer. `stamp` and `read` give null without an answer. */
 export interface DefaultsSource {
   /** Returns a text that changes whenever the defaults may have changed. */
   stamp(): Promise<string | null>
-  read(): Promise<Defaults | null>
+  /** @param names custom settings to read too; those without a value are left out */
+  read(names: readonly string[]): Promise<Defaults | null>
+  /** Has a replica follow the primary in these custom settings too. Returns whether it does. */
+  carry(names: readonly string[]): Promise<boolean>
 }
 
 export interface ServerDefaultsDeps {
@@ -35,6 +39,8 @@ export interface ServerDefaultsDeps {
   readonly setDateOrder: (order: string) => boolean
   /** Called when the open connections have outdated defaults. */
   readonly onOutdated: () => void
+  /** Whether a connection is open whose login had the defaults of an earlier epoch than this. */
+  readonly hasLoginBefore: (epoch: number) => boolean
   /** Called when `unmatched` has changed. */
   readonly onChange: () => void
   readonly clock: Clock
@@ -50,6 +56,8 @@ const POOLER_READING_MS = 10_000
 const RETRY_MS = 5_000
 /** The first logins at a replica wait this long for the primary's defaults. */
 const FIRST_WAIT_MS = 2_000
+/** Reads of a custom setting that has turned out to differ run at the primary for this long. */
+const SETTLE_MS = 1_000
 /** Classes of SQLSTATE with which a server refuses the value of a login's parameter. */
 const REFUSED_VALUE = /^(?:22|42|0A|3F|55|F0)/
 const STAMP_QUERY = `SELECT extract(epoch FROM pg_catalog.pg_postmaster_start_time()),
@@ -60,7 +68,7 @@ const ROLE_SETTINGS_QUERY = roleSettingsQuery(
   '$2',
 )
 const NONE: Defaults = new Map()
-/** All that is assumed of a primary that has never answered, such as one at an older node. */
+/** All that is assumed of a primary that has never answered. */
 const ASSUMED: Defaults = new Map([[READ_ONLY_DEFAULT, 'off']])
 
 interface Outcome {
@@ -79,7 +87,13 @@ export class ServerDefaults implements DefaultsSource {
   epoch = 0
   #outcome = EQUAL
   /** The primary's last answer, which stays in force while the primary is down. */
-  #wanted = { stamp: '', values: ASSUMED }
+  #wanted = { stamp: '', values: ASSUMED, names: [] as readonly string[] }
+  /** The custom settings that statements are known to read. The list only grows. */
+  #names: readonly string[] = []
+  /** Those of them that `#outcome` covers. */
+  #covered: readonly string[] = []
+  /** The epoch since which logins get the custom settings that differ, and when that began. */
+  #coveredSince = { epoch: 0, atMs: -Infinity }
   /** The two stamps for which `#outcome` holds. */
   #compared = ''
   #comparing: Promise<void> | null = null
@@ -112,12 +126,13 @@ export class ServerDefaults implements DefaultsSource {
     return `${started}/${this.#loaded.at}/${roles ?? 0}/${Math.floor(period)}`
   }
 
-  async read(): Promise<Defaults | null> {
-    const stamp = await this.stamp(0)
-    if (stamp === null) return null
+  async read(names: readonly string[]): Promise<Defaults | null> {
+    const changed = await this.stamp(0)
+    if (changed === null) return null
+    const stamp = `${changed} ${names.join()}`
     const { clock } = this.#deps
     if (this.#own?.stamp === stamp && clock.nowMs() < this.#own.untilMs) return this.#own.values
-    const values = this.#readLogin({}).then(
+    const values = this.#readLogin({ names, withFiles: true }).then(
       ({ values, hidden }) => new Map([...values].filter(([name]) => !hidden.has(name))),
       (error: unknown) => {
         own.untilMs = clock.nowMs() + RETRY_MS
@@ -129,6 +144,23 @@ export class ServerDefaults implements DefaultsSource {
     return await values
   }
 
+  async carry(names: readonly string[]): Promise<boolean> {
+    const all = [...new Set([...this.#names, ...names])]
+    if (all.join().length > NAMES_CHARACTERS_MAX) return false
+    this.#names = all
+    if (this.#deps.watch().state.role === 'primary') return true
+    const isCovered = (): boolean => names.every((name) => this.#covered.includes(name))
+    // The comparison under way may have begun without these names.
+    const { clock, hasLoginBefore } = this.#deps
+    if (!isCovered()) {
+      const compared = this.#compare().then(() => (isCovered() ? undefined : this.#compare()))
+      await waitAtMost(clock, FIRST_WAIT_MS, compared)
+    }
+    // A login may still be under way, and peers may not have heard yet that reads must stay away.
+    const { epoch, atMs } = this.#coveredSince
+    return isCovered() && clock.nowMs() >= atMs + SETTLE_MS && !hasLoginBefore(epoch)
+  }
+
   /** Call it after each poll of the server, and when its role has changed. */
   follow(): void {
     const { watch, clock } = this.#deps
@@ -136,6 +168,7 @@ export class ServerDefaults implements DefaultsSource {
     if (!ready) return
     if (role === 'primary') {
       this.#compared = ''
+      this.#covered = []
       this.#apply(EQUAL)
     } else if (clock.nowMs() >= this.#dueMs || this.#isFirst) background(this.#compare())
   }
@@ -199,27 +232,41 @@ export class ServerDefaults implements DefaultsSource {
       if (watch().state.ready) this.#dueMs = clock.nowMs() + RETRY_MS
       return
     }
-    if (primary !== null && stamp !== null && stamp !== this.#wanted.stamp) {
-      const values = await primary.read()
-      if (values !== null) this.#wanted = { stamp, values }
+    const names = this.#names
+    const asked = `${stamp} ${names.length}`
+    if (primary !== null && stamp !== null && asked !== this.#wanted.stamp) {
+      const values = await primary.read(names)
+      if (values !== null) this.#wanted = { stamp: asked, values, names }
     }
-    const compared = `${own} ${this.#wanted.stamp}`
+    const wanted = this.#wanted
+    const compared = `${own} ${wanted.stamp}`
     if (compared === this.#compared) return
-    const outcome = await this.#findOutcome(this.#wanted.values)
+    const outcome = await this.#findOutcome(wanted.values, wanted.names)
     if (watch().state.role === 'primary') return
     this.#compared = compared
     this.#apply(outcome)
+    const isNews = (name: string): boolean =>
+      !this.#covered.includes(name) &&
+      (outcome.carried.has(name) || outcome.unmatched.includes(name))
+    if (wanted.names.some(isNews)) this.#coveredSince = { epoch: this.epoch, atMs: clock.nowMs() }
+    this.#covered = wanted.names
   }
 
-  async #findOutcome(wanted: Defaults): Promise<Outcome> {
-    const reading = await this.#readLogin({ names: [...wanted.keys()] })
+  async #findOutcome(wanted: Defaults, names: readonly string[]): Promise<Outcome> {
+    const reading = await this.#readLogin({ names: [...wanted.keys(), ...names] })
     const differences = differencesOf(wanted, reading)
-    const settable = [...differences].filter(([name]) => classOf(name) !== 'privileged')
+    const settable = [...differences].filter(
+      ([name]) => classOf(name) !== 'privileged' && !reading.unloaded.has(name),
+    )
     // A pooler refuses or drops most parameters, and forgets the others at DISCARD ALL.
     const carried = reading.isDirect ? await this.#accepted(new Map(settable)) : NONE
     const left = new Map([...differences].filter(([name]) => !carried.has(name)))
     const readOnly = left.get(READ_ONLY_DEFAULT)
-    return { carried, readOnly, unmatched: unmatchedOf(left, reading.values) }
+    // No login can take a setting away that only the replica has.
+    const extra = names.filter(
+      (name) => !wanted.has(name) && reading.values.has(name) && !reading.hidden.has(name),
+    )
+    return { carried, readOnly, unmatched: [...unmatchedOf(left, reading.values), ...extra] }
   }
 
   /** Returns the values that a login really gets. The host may lack a locale, for example. */

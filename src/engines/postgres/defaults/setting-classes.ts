@@ -12,6 +12,7 @@
 export type SettingClass = 'answer' | 'behaviour' | 'privileged'
 
 export const READ_ONLY_DEFAULT = 'default_transaction_read_only'
+const VARIABLE_CONFLICT = 'plpgsql.variable_conflict'
 
 /** Settings of extensions with their defaults. A session lacks them until it loads the library. */
 export const EXTENSION_DEFAULTS: ReadonlyMap<string, string> = new Map([
@@ -19,7 +20,13 @@ export const EXTENSION_DEFAULTS: ReadonlyMap<string, string> = new Map([
   ['pg_trgm.word_similarity_threshold', '0.6'],
   ['pg_trgm.strict_word_similarity_threshold', '0.5'],
   ['hnsw.ef_search', '40'],
+  ['hnsw.iterative_scan', 'off'],
+  ['hnsw.max_scan_tuples', '20000'],
   ['ivfflat.probes', '1'],
+  ['ivfflat.iterative_scan', 'off'],
+  ['ivfflat.max_probes', '32768'],
+  ['plpgsql.check_asserts', 'on'],
+  [VARIABLE_CONFLICT, 'error'],
 ])
 
 const NAMES: Readonly<Record<SettingClass, string>> = {
@@ -27,11 +34,11 @@ const NAMES: Readonly<Record<SettingClass, string>> = {
     default_text_search_config extra_float_digits gin_fuzzy_search_limit intervalstyle lc_monetary
     lc_numeric lc_time quote_all_identifiers restrict_nonsystem_relation_kind row_security
     search_path standard_conforming_strings timezone timezone_abbreviations transform_null_equals
-    xmlbinary xmloption ${[...EXTENSION_DEFAULTS.keys()].join(' ')}`,
+    xmlbinary xmloption ${[...EXTENSION_DEFAULTS.keys()].filter((name) => name !== VARIABLE_CONFLICT).join(' ')}`,
   behaviour: `client_min_messages default_transaction_deferrable default_transaction_isolation
     ${READ_ONLY_DEFAULT} escape_string_warning exit_on_error idle_in_transaction_session_timeout
     lock_timeout password_encryption scram_iterations statement_timeout transaction_timeout`,
-  privileged: 'lo_compat_privileges',
+  privileged: `lo_compat_privileges ${VARIABLE_CONFLICT}`,
 }
 
 /** By names in lower case. */

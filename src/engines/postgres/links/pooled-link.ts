@@ -9,7 +9,7 @@ import { writeTo } from '../../../base/streams/direct-socket.ts'
 import { waitAtMost } from '../../../base/time/clock.ts'
 import { systemClock } from '../../../base/time/system-clock.ts'
 import { cut } from '../connections/query-run.ts'
-import type { SocketUser } from '../connections/server-session.ts'
+import { ENDING_FIELD, type SocketUser } from '../connections/server-session.ts'
 import type { ClientPool } from '../pool/client-pool.ts'
 import type { PooledConnection } from '../pool/pooled-connection.ts'
 import type { Holder } from '../pool/server-budget.ts'
@@ -21,6 +21,8 @@ import { Turn } from '../pool/core/turn.ts'
 
 /** A cancel request that the server has not confirmed by then no longer holds up its session. */
 const CANCEL_WAIT_MS = 4_000
+
+const REPORT_BYTES_MAX = 1_024
 
 export interface PooledLinkDeps {
   readonly server: ServerLife
@@ -46,6 +48,8 @@ export interface Supply {
 }
 
 export class PooledLink implements ServerLink, Holder, SocketUser {
+  /** The connection whose end the server has announced. */
+  #warned: PooledConnection | null = null
   readonly #deps: PooledLinkDeps
   readonly #borrower: Borrower
   readonly #supply: Supply
@@ -116,6 +120,12 @@ export class PooledLink implements ServerLink, Holder, SocketUser {
   }
 
   handleData(chunk: Buffer): void {
+    // The session gives the connection up at this error, before the socket closes. Only an error
+    // ends an answer with a zero byte.
+    if (chunk[chunk.length - 1] === 0 && chunk.includes(ENDING_FIELD, -REPORT_BYTES_MAX)) {
+      this.#warned = this.on
+      this.#deps.pool.handleTerminated(this.on)
+    }
     try {
       this.receiver.handleData(chunk)
     } catch (error) {
@@ -130,10 +140,11 @@ export class PooledLink implements ServerLink, Holder, SocketUser {
 
   handleClosed(): void {
     const { on } = this
-    const lose = (hasStopped = false): void => {
-      if (this.on === on) this.lose(hasStopped ? 'stopped' : 'failed')
+    this.#deps.pool.handleTerminated(on)
+    const lose = (loss: LinkLoss = 'failed'): void => {
+      if (this.on === on) this.lose(loss)
     }
-    background(this.#deps.server.hasStopped(this.#run).then(lose), () => lose())
+    background(this.#deps.server.lossOf(this.#run, this.#warned === on).then(lose), () => lose())
   }
 
   /** Passes on what the watch has learned about the server. */

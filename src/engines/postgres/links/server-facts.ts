@@ -1,4 +1,6 @@
 /** Reads what a new login to a database would get, so that no session gets older defaults. */
+import { systemClock } from '../../../base/time/system-clock.ts'
+import { waitAtMost } from '../../../base/time/clock.ts'
 import type { ServerWatch } from '../server-watch.ts'
 
 /**
@@ -8,7 +10,11 @@ import type { ServerWatch } from '../server-watch.ts'
 const QUERY = `SELECT
   (SELECT pg_catalog.sum(pg_catalog.hashtextextended(setting::text, 0)) FROM pg_catalog.pg_db_role_setting AS setting WHERE setdatabase IN (0, own.oid)),
   pg_catalog.pg_conf_load_time(),
-  own.dathasloginevt
+  own.dathasloginevt,
+  (SELECT pg_catalog.encode(pg_catalog.convert_to(pg_catalog.json_agg(pg_catalog.json_build_array(
+      CASE WHEN setrole <> 0 THEN pg_catalog.pg_get_userbyid(setrole) END, entry) ORDER BY setrole, setdatabase)::text, 'UTF8'), 'hex')
+    FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) AS entry
+    WHERE setdatabase IN (0, own.oid) AND entry ILIKE 'reedbase.%')
 FROM (SELECT false AS dathasloginevt) AS older, LATERAL (
   SELECT oid, dathasloginevt FROM pg_catalog.pg_database WHERE datname IN ($1, pg_catalog.current_database())
   ORDER BY datname = $1 DESC LIMIT 1) AS own`
@@ -24,6 +30,25 @@ export interface ServerFacts {
   /** Changes when the server reloads its configuration. */
   readonly loadedAt: string
   readonly hasLoginTriggers: boolean
+  /** The `reedbase.…` settings of roles and of the database, the strongest last. */
+  readonly meshSettings: readonly RoleSetting[]
+}
+
+/** An entry `name=value` with its role; null if it holds for all. */
+type RoleSetting = readonly [role: string | null, entry: string]
+
+/** Returns the `reedbase.…` settings that a login as the role begins with. */
+export function meshSettingsOf(
+  settings: readonly RoleSetting[],
+  user: string | undefined,
+): Record<string, string> {
+  const own = settings.filter(([role]) => role === null || role === user)
+  return Object.fromEntries(
+    own.map(([, entry]) => {
+      const equals = entry.indexOf('=')
+      return [entry.slice(0, equals).toLowerCase(), entry.slice(equals + 1)]
+    }),
+  )
 }
 
 type Query = (sql: string) => ReturnType<ServerWatch['query']>
@@ -62,20 +87,20 @@ export class ServerFactsReader {
 
   async #ask(): Promise<void> {
     const askedMs = performance.now()
-    const { promise: tooLate, resolve } = Promise.withResolvers<void>()
-    const timer = setTimeout(resolve, ANSWER_MS)
     const answered = this.#query(QUERY).then((rows) => {
       this.#asking = null
       this.#askedMs = askedMs
-      const [settings, loadedAt, triggers] = rows?.[0] ?? []
+      const [settings, loadedAt, triggers, mesh] = rows?.[0] ?? []
       if (loadedAt === undefined) return
       this.#onFacts({
         settings: settings ?? '',
         loadedAt: loadedAt ?? '',
         hasLoginTriggers: triggers === 't',
+        meshSettings: mesh
+          ? (JSON.parse(Buffer.from(mesh, 'hex').toString()) as RoleSetting[])
+          : [],
       })
     })
-    await Promise.race([answered, tooLate])
-    clearTimeout(timer)
+    await waitAtMost(systemClock, ANSWER_MS, answered)
   }
 }

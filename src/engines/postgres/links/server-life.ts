@@ -1,14 +1,14 @@
 /** Answers from the watch what has become of a server whose sessions are in doubt. */
 import { codeOf } from '../error-fields.ts'
 import type { ServerWatch } from '../server-watch.ts'
-import type { DatabaseIdentity } from './server-link.ts'
+import type { DatabaseIdentity, LinkLoss } from './server-link.ts'
 
 /** The SQLSTATE of a server that shuts down or starts. */
 const CANNOT_CONNECT_NOW = '57P03'
 /** `pg_stat_activity` would hide the waits of other roles. */
 const LOCK_WAITS_QUERY = `SELECT pid FROM pg_catalog.pg_locks WHERE NOT granted`
 
-type Watch = Pick<ServerWatch, 'state' | 'cause' | 'poll' | 'queryServer' | 'tryLogin'>
+type Watch = Pick<ServerWatch, 'state' | 'cause' | 'fate' | 'poll' | 'queryServer' | 'tryLogin'>
 
 export class ServerLife {
   readonly #watch: () => Watch
@@ -48,6 +48,28 @@ export class ServerLife {
   get isSilent(): boolean {
     const { state, cause } = this.#watch()
     return !state.ready && !isFromServer(cause)
+  }
+
+  /**
+   * Finds out why a connection has closed. When a process dies, the server warns all other sessions
+   * before it ends them. So only the session of that process is not warned.
+   */
+  async lossOf(run: unknown, wasWarned: boolean): Promise<LinkLoss> {
+    const { fate } = this.#watch()
+    const hasStopped = await this.hasStopped(run)
+    if (fate.hasCrashed && !wasWarned) return 'crashed'
+    return hasStopped ? 'stopped' : 'failed'
+  }
+
+  /** Whether a process of the server has just died. */
+  async hasCrashed(): Promise<boolean> {
+    const watch = this.#watch()
+    const { fate } = watch
+    // A server that answers a login has dealt with the dead process, and has warned the watch.
+    if (watch.state.ready) await watch.tryLogin()
+    // The first poll may have begun earlier.
+    for (let polls = 0; polls < 2 && watch.state.ready; polls++) await watch.poll()
+    return fate.hasCrashed
   }
 
   /**

@@ -53,6 +53,8 @@ export interface LinkState {
    * so that long reads can finish there. Follows a reload. False if a peer does not report it.
    */
   allowsLongReads: boolean
+  /** The `reedbase.…` settings from `ALTER ROLE` and `ALTER DATABASE`; null without any. */
+  meshSettings: Readonly<Record<string, string>> | null
 }
 
 /** The state of a connection on which nothing has run since its login or DISCARD ALL. */
@@ -64,8 +66,12 @@ export function freshState(
     isDirect = false,
     allowsLongReads = false,
     database = null,
+    meshSettings = null,
   }: Partial<
-    Pick<LinkState, 'processId' | 'isShared' | 'isDirect' | 'allowsLongReads' | 'database'>
+    Pick<
+      LinkState,
+      'processId' | 'isShared' | 'isDirect' | 'allowsLongReads' | 'database' | 'meshSettings'
+    >
   > = {},
   code = new CodeReading(),
 ): LinkState {
@@ -82,6 +88,7 @@ export function freshState(
     database,
     code,
     allowsLongReads,
+    meshSettings,
   }
 }
 
@@ -95,10 +102,11 @@ export function handleDiscarded(state: LinkState): void {
 
 /**
  * `failed`: the connection has closed. `stopped`: it has ended because its server has stopped, is
- * silent, or was replaced as the primary. `taken`: another caller needs it while it is parked.
- * `idle`: another caller needs it, and the client has been idle for too long.
+ * silent, or was replaced as the primary. `crashed`: its own process has died. `taken`: another
+ * caller needs it while it is parked. `idle`: another caller needs it, and the client has been idle
+ * for too long.
  */
-export type LinkLoss = 'failed' | 'stopped' | 'taken' | 'idle'
+export type LinkLoss = 'failed' | 'stopped' | 'crashed' | 'taken' | 'idle'
 
 /** The reported setting that is `on` while the server is a standby, and so cannot write. */
 export const IN_HOT_STANDBY = 'in_hot_standby'

@@ -9,7 +9,7 @@ import type { SessionUse } from '../pool/client-pool.ts'
 import type { PooledConnection } from '../pool/pooled-connection.ts'
 import { CodeReading, type VersionSource } from './code-reading.ts'
 import { type Borrower, PooledLink, type PooledLinkDeps, type Supply } from './pooled-link.ts'
-import { type ServerFacts, ServerFactsReader } from './server-facts.ts'
+import { meshSettingsOf, type ServerFacts, ServerFactsReader } from './server-facts.ts'
 import { freshState, IN_HOT_STANDBY, type LinkReceiver, type ServerLink } from './server-link.ts'
 
 /** Age up to which the server's facts serve a session that is not new. */
@@ -48,6 +48,7 @@ export class ServerLinks {
   /** Identifies the defaults that a login gets. */
   #defaults = ''
   #hasLoginTriggers = false
+  #meshSettings: ServerFacts['meshSettings'] = []
   #loadedAt: string | null = null
   #reloads = 0
   readonly #code: CodeReading
@@ -142,13 +143,16 @@ export class ServerLinks {
       },
       this.#code,
     )
+    on.linkState.meshSettings =
+      this.#meshSettings.length === 0 ? null : meshSettingsOf(this.#meshSettings, on.client.user)
     // PostgreSQL 13 does not report this, and an idle connection has not reported a promotion yet.
     if (!isStandby || !on.reported.has(IN_HOT_STANDBY))
       on.reported.set(IN_HOT_STANDBY, isStandby ? 'on' : 'off')
     return on
   }
 
-  #handleFacts({ settings, loadedAt, hasLoginTriggers }: ServerFacts): void {
+  #handleFacts({ settings, loadedAt, hasLoginTriggers, meshSettings }: ServerFacts): void {
+    this.#meshSettings = meshSettings
     const before = this.#defaults
     this.#hasLoginTriggers = hasLoginTriggers
     // Behind a pooler, each reading may come from a process with a time of its own.

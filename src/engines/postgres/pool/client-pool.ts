@@ -6,6 +6,8 @@ import type pg from 'pg'
 import { background, guarded } from '../../../base/background.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
+import { waitAtMost } from '../../../base/time/clock.ts'
+import { systemClock } from '../../../base/time/system-clock.ts'
 import { cancelledError, closedError } from '../../engine-errors.ts'
 import type { ConnectionTarget, WatchedServer } from '../connections/connection-target.ts'
 import {
@@ -44,6 +46,12 @@ const WAITING_MAX = 10_000
 const FULL_MS = { shared: 30_000, server: 10_000, limit: 2_000 } as const
 /** A server counts as full for this long after a refusal. Callers that wait try more often. */
 const REFUSAL_REMEMBERED_MS = 1_000
+/**
+ * A firewall may refuse or drop new connections while open ones work. After a login has failed so,
+ * or has taken `lateMs`, callers take turns on the open connections. The next login is tried
+ * `pauseMs` after a failure. A caller that has waited `patienceMs` gets the outcome of its login.
+ */
+const BLOCKED = { lateMs: 1_000, pauseMs: 1_000, patienceMs: 10_000 } as const
 
 /** Logins in a row that may reach other servers behind the watched one's address. */
 const STRAY_LOGINS_MAX = 16
@@ -74,6 +82,8 @@ export class ClientPool implements BudgetMember {
   readonly limits: PoolLimits
   readonly asked: number
   readonly #logins = new AcceptedLogins()
+  /** Each ends the count of a role's connection in `#logins`. */
+  readonly #holds = new Map<PooledConnection, (nowMs: number) => void>()
   readonly #open = new Map<Slot, PooledConnection>()
   readonly #idle = new IdleConnections()
   readonly #connecting = new Set<pg.Client>()
@@ -84,6 +94,9 @@ export class ClientPool implements BudgetMember {
   #hasWarned = false
   /** When the server last refused a connection as full; null if it has given one since. */
   #refusedMs: number | null = null
+  /** See `BLOCKED`. Infinity while a login is late. */
+  #blockedUntilMs = -Infinity
+  #serverLostMs = -Infinity
   sessions: BudgetMember['sessions'] = null
   /** Returns the `defaults` of a login, if they were read a moment ago. */
   knownDefaults: () => string | null = () => null
@@ -147,7 +160,8 @@ export class ClientPool implements BudgetMember {
       throw error
     }
     on.isUsed ||= typeof use !== 'object'
-    if (typeof use === 'object' && use.role !== undefined) this.#logins.handleServed(use.role)
+    if (typeof use === 'object' && use.role !== undefined)
+      this.#logins.handleServed(use.role, performance.now())
     if (this.#closed === null && !signal.aborted) return on
     this.release(on, 'clean')
     throw signal.aborted ? cancelledError() : closedError()
@@ -183,8 +197,16 @@ export class ClientPool implements BudgetMember {
       if (open !== undefined) return open
       // The server has closed the idle connection meanwhile.
       if (slot.state !== 'opening') continue
+      // The connections that close to make room may be the role's last.
+      const letGo = role && this.#logins.hold(user, performance.now())
       try {
-        const on = await this.#connect(grant, use, signal)
+        const login = this.#connect(grant, use, signal).finally(() => letGo?.(performance.now()))
+        await waitAtMost(systemClock, BLOCKED.lateMs, login)
+        if (!this.#open.has(slot) && this.#mayTakeTurns(group, use, sinceMs)) {
+          background(this.#keepLate(login, slot))
+          continue
+        }
+        const on = await login
         if (!this.isStray(on) && on.defaultsEpoch === this.#defaultsEpoch) return on
         background(on.close())
         if (on.startedUs !== null && this.isStray(on)) strays++
@@ -197,11 +219,37 @@ export class ClientPool implements BudgetMember {
           if (performance.now() - refusedMs < this.#patienceMs(limit)) continue
           throw role === undefined ? error : verdictOf(error)
         }
+        const isBlocked = isNetworkError(error)
+        if (isBlocked) this.#blockedUntilMs = performance.now() + BLOCKED.pauseMs
         this.budget.set(slot, 'gone')
+        if (isBlocked && this.#mayTakeTurns(group, use, sinceMs)) continue
         if (!isRoleRefusal(error) || role === undefined || !this.#hasConnectionsFor(role))
           throw error
       }
       if (strays > 0) this.#handleStrays(strays)
+    }
+  }
+
+  /** Whether an open connection can become free for a caller that has waited since then. */
+  #mayTakeTurns({ own }: Group, use: PoolUse, sinceMs: number): boolean {
+    const nowMs = performance.now()
+    if (sinceMs <= Math.max(this.#serverLostMs, nowMs - BLOCKED.patienceMs)) return false
+    const roleId = this.#roleIdOf(use)
+    return [...this.#open.values()].some((on) => {
+      const isShared = on.holder === null ? !this.isDetached(on) : own.slots.has(on.slot)
+      return isShared && on.roleId === roleId && this.#serves(on, use) && this.#isCurrent(on)
+    })
+  }
+
+  /** Finishes a login whose caller has gone back to wait for an open connection. */
+  async #keepLate(login: Promise<PooledConnection>, slot: Slot): Promise<void> {
+    this.#blockedUntilMs = Infinity
+    try {
+      this.release(await login, 'clean')
+    } catch (error) {
+      this.#log.debug({ err: error }, 'A new connection to the database server failed.')
+      this.#blockedUntilMs = performance.now() + BLOCKED.pauseMs
+      this.budget.set(slot, 'gone')
     }
   }
 
@@ -279,7 +327,9 @@ export class ClientPool implements BudgetMember {
         sinceMs,
         hadTurn: typeof use === 'object' && use.hadTurn === true,
         findIdle: () => this.#findIdle(use)?.slot,
-        mayOpen: () => typeof use !== 'object' || this.#mayLogIn(use.role),
+        mayOpen: () =>
+          (typeof use !== 'object' || this.#mayLogIn(use.role)) &&
+          (performance.now() >= this.#blockedUntilMs || !this.#mayTakeTurns(group, use, sinceMs)),
         grant: (slot, replaced) => {
           end()
           const on = this.#open.get(slot)
@@ -302,14 +352,20 @@ export class ClientPool implements BudgetMember {
   }
 
   #hasConnectionsFor(role: RoleUse): boolean {
-    const id = role.login.isAccepted === true ? this.#logins.find(role)?.id : undefined
+    const id =
+      role.login.isAccepted === true ? this.#logins.find(role, performance.now())?.id : undefined
     return [...this.#open.values()].some((on) => on.roleId === id && !this.isDetached(on))
+  }
+
+  /** Returns null for the role of the URL, and undefined for a login that is not accepted yet. */
+  #roleIdOf(use: PoolUse): string | null | undefined {
+    const role = typeof use === 'object' ? use.role : undefined
+    return role === undefined ? null : this.#logins.find(role, performance.now())?.id
   }
 
   /** Returns the latest idle connection that serves the use, if possible without a reset. */
   #findIdle(use: PoolUse): PooledConnection | undefined {
-    const role = typeof use === 'object' ? use.role : undefined
-    const roleId = role === undefined ? null : this.#logins.find(role)?.id
+    const roleId = this.#roleIdOf(use)
     if (roleId === undefined) return undefined
     const stack = this.#idle.stackOf(roleId)
     let afterReset: PooledConnection | undefined
@@ -345,8 +401,8 @@ export class ClientPool implements BudgetMember {
     const user = role?.login.user ?? userOf(this.#target)
     const plan = await this.#target.choice.defaults?.forLogin(user)
     if (this.#closed !== null) throw closedError()
-    const login = role && this.#logins.loginFor(role)
-    const isCheck = role !== undefined && this.#logins.find(role) === null
+    const login = role && this.#logins.loginFor(role, performance.now())
+    const isCheck = role !== undefined && this.#logins.find(role, performance.now()) === null
     const defaults = session?.defaults() ?? this.knownDefaults()
     const hasFormats = session === null || (role === undefined && defaults === this.#alikeDefaults)
     const config =
@@ -376,8 +432,10 @@ export class ClientPool implements BudgetMember {
       // Clients take a server with a read-only default for one that refuses their writes.
       if (plan?.readOnly !== undefined && on.reported.has(READ_ONLY_DEFAULT))
         on.reported.set(READ_ONLY_DEFAULT, plan.readOnly)
-      if (login !== undefined)
+      if (login !== undefined) {
         this.#logins.handleAccepted(login, on.roleId as string, loginMs, role?.terms ?? null)
+        this.#holds.set(on, this.#logins.hold(on.user, performance.now()))
+      }
       this.#add(on, isCheck)
       return on
     } catch (error) {
@@ -401,11 +459,20 @@ export class ClientPool implements BudgetMember {
     if (roleId === null) this.limits.names = { user, database: client.database ?? '' }
     this.limits.isDirect = on.isDirect
     this.#refusedMs = null
+    this.#blockedUntilMs = -Infinity
     this.#open.set(slot, on)
-    client.on('end', () => background(on.close()))
+    client.on('end', () => {
+      this.handleTerminated(on)
+      background(on.close())
+    })
     this.budget.occupants.set(slot, on)
     this.budget.set(slot, 'used')
     this.budget.read()
+  }
+
+  /** The server has ended a connection that the pool still counts as open. */
+  handleTerminated(on: PooledConnection): void {
+    if (this.#holds.has(on)) this.#logins.handleTerminated(on.user, performance.now())
   }
 
   /** Runs a query on an acquired connection, which is cut on a timeout or an abort. */
@@ -462,7 +529,9 @@ export class ClientPool implements BudgetMember {
   #expire(): void {
     for (const on of this.#idle.all) {
       const idleMs = this.#open.size > this.#target.connectionsMax ? GROWN_IDLE_MS : IDLE_MS
-      if (performance.now() - on.slot.sinceMs >= idleMs) background(on.close())
+      if (performance.now() - on.slot.sinceMs < idleMs) continue
+      if (on.roleId === null || !this.#logins.needsLast(on.user, performance.now()))
+        background(on.close())
     }
     if (this.#idle.all.length > 0) return
     clearInterval(this.#timer)
@@ -472,6 +541,8 @@ export class ClientPool implements BudgetMember {
   async #close(on: PooledConnection, end = logOut): Promise<void> {
     if (!this.#open.delete(on.slot)) return await this.#closing.get(on)
     this.#idle.delete(on)
+    this.#holds.get(on)?.(performance.now())
+    this.#holds.delete(on)
     this.budget.set(on.slot, 'used')
     const closing = end(on).finally(() => {
       this.#closing.delete(on)
@@ -487,7 +558,10 @@ export class ClientPool implements BudgetMember {
    * can take them. A running write may still get its response.
    */
   handleServerLost(reason: MeshError): void {
-    for (const [refuse, use] of this.#waits) if (typeof use !== 'object') refuse(reason)
+    this.#serverLostMs = performance.now()
+    const isBlocked = this.#serverLostMs < this.#blockedUntilMs
+    for (const [refuse, use] of this.#waits)
+      if (typeof use !== 'object' || isBlocked) refuse(reason)
     this.#cutUnused()
     for (const { client, interrupt } of this.#open.values()) if (interrupt !== null) cut(client)
   }
@@ -508,6 +582,11 @@ export class ClientPool implements BudgetMember {
     if (this.connections.length > 0) await this.#closed.promise
     this.budget.leave(this)
   }
+}
+
+/** Whether a login has failed without a word from the server, and not because of this node. */
+function isNetworkError(error: unknown): boolean {
+  return error instanceof Error && !(error instanceof MeshError) && !('severity' in error)
 }
 
 /** Whether the pool must reset the connection. Sessions do that themselves for one another. */

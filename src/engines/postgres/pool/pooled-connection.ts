@@ -8,7 +8,13 @@ import { codeOf } from '../error-fields.ts'
 import type { MeshClient } from '../connections/mesh-client.ts'
 import { cut, type RunClient } from '../connections/query-run.ts'
 import type { RoleLogin } from '../connections/role-login.ts'
-import { HAS_FORMATS, NO_TIMEOUT, SESSION_USER_OID } from '../connections/session-check.ts'
+import {
+  HAS_FORMATS,
+  INTERRUPTED,
+  INTERRUPTIONS_MAX,
+  NO_TIMEOUT,
+  SESSION_USER_OID,
+} from '../connections/session-check.ts'
 import type { LinkState } from '../links/server-link.ts'
 import { ServerSession } from '../connections/server-session.ts'
 import type { Slot } from './core/connection-queue.ts'
@@ -77,7 +83,7 @@ export async function logIn(
   try {
     await (role === undefined ? client.connectChecked() : client.connectAs(role))
     const askWith = (file: string): Promise<readonly string[][]> =>
-      ask<string[]>(client, `${FIRST_QUERY}, ${file}, ${asksStart ? STARTED_US : 0}`, signal)
+      insist<string[]>(client, `${FIRST_QUERY}, ${file}, ${asksStart ? STARTED_US : 0}`, signal)
     const [first = []] = await askWith(SOME_FILE).catch((error: unknown) => {
       if (codeOf(error) !== DENIED) throw error
       return askWith('NULL')
@@ -86,7 +92,7 @@ export async function logIn(
     // A pooler reports a process ID of its own.
     const isDirect = Number(pid) === client.processID
     client.isPooled = !isDirect
-    client.isShared = !isDirect && (await sharesSessions(client, ask))
+    client.isShared = !isDirect && (await sharesSessions(client, insist))
     return {
       client,
       session: new ServerSession(client, isDirect),
@@ -133,11 +139,25 @@ export async function ask<Row extends unknown[]>(
   return [results].flat().at(-1)?.rows ?? []
 }
 
+/** Like `ask`, but repeats the query if a timeout of the session's role interrupts it. */
+export async function insist<Row extends unknown[]>(
+  client: pg.ClientBase,
+  text: string,
+  signal?: AbortSignal,
+): Promise<readonly Row[]> {
+  for (let repeats = 0; ; repeats++)
+    try {
+      return await ask<Row>(client, text, signal)
+    } catch (error) {
+      if (repeats === INTERRUPTIONS_MAX || !INTERRUPTED.has(codeOf(error))) throw error
+    }
+}
+
 export async function discardAll(on: PooledConnection, signal?: AbortSignal): Promise<void> {
   const { client, session, hasFormats } = on
-  await ask(client, 'DISCARD ALL', signal)
+  await insist(client, 'DISCARD ALL', signal)
   if (hasFormats && client.isPooled)
-    await ask(client, `SET DateStyle = '${client.dateStyle}'`, signal)
+    await insist(client, `SET DateStyle = '${client.dateStyle}'`, signal)
   session.handleDiscarded()
   on.linkState = null
 }

@@ -3,7 +3,7 @@
  * one batch is expected to hold.
  */
 import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
-import { encodeArrowBatch } from '../../../query-protocol/results/arrow-batch.ts'
+import { encodeArrowBatch } from '../../../query-protocol/results/arrow-writer.ts'
 import type { ColumnData, ColumnField } from '../../../query-protocol/results/column-field.ts'
 import type { QueryRun } from '../connections/query-run.ts'
 import {
@@ -90,7 +90,7 @@ export class ResultEncoder {
       rows++
     )
       bytes += (this.#rows[rows] as { bytes: number }).bytes
-    return { bytes: encodeArrowBatch(this.#fields, this.#columns(this.#take(rows)), rows), rows }
+    return { bytes: encodeArrowBatch(this.#fields, this.#columns(this.#take(rows))), rows }
   }
 
   async #read(): Promise<void> {

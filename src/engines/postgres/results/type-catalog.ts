@@ -1,8 +1,13 @@
 /** Resolves the types of result columns: built-in types from a table, others from the catalog. */
 import type { DescribedColumn } from '../../../postgres-protocol/wire/message-reader.ts'
 import type { ColumnField, Layout } from '../../../query-protocol/results/column-field.ts'
-import { LruMap } from '../../../base/core/lru-map.ts'
-import type { CatalogQuery } from '../statements/function-catalog.ts'
+import { createCache } from '../../../base/core/cache.ts'
+
+/** Runs a query and returns its rows as text; null if the server is unavailable. */
+type CatalogQuery = (
+  sql: string,
+  values: readonly unknown[],
+) => Promise<ReadonlyArray<ReadonlyArray<string | null>> | null>
 
 export interface PostgresType {
   /** The type's name as `format_type` writes it, without a modifier. */
@@ -104,7 +109,7 @@ const QUERY = `SELECT t.oid, format_type(t.oid, NULL), t.typoutput = 'pg_catalog
 export class TypeCatalog {
   readonly #query: CatalogQuery
   readonly #builtIn = new Map<number, PostgresType>()
-  readonly #known = new LruMap<PostgresType>(ENTRIES_MAX)
+  readonly #known = createCache<PostgresType>(ENTRIES_MAX)
 
   constructor(query: CatalogQuery) {
     this.#query = query

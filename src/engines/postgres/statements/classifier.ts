@@ -1,5 +1,5 @@
 /**
- * Classifies statements as reads or writes with PostgreSQL's parser and the function catalog. A
+ * Classifies statements as reads or writes with PostgreSQL's parser and the stored code. A
  * statement that cannot be proven to read counts as a write.
  */
 import { MeshError } from '../../../base/errors.ts'
@@ -7,25 +7,18 @@ import { forbidden } from '../../../query-protocol/core/client-rights.ts'
 import { dependsOnStringSetting } from '../../../sql/lexer.ts'
 import { type Shape, shapeOf } from '../../../sql/postgres-shape.ts'
 import { primaryReadError } from '../../engine-errors.ts'
-import type { Access, EngineRequest, UnlessSilent } from '../../engine.ts'
-import { LruMap } from '../../../base/core/lru-map.ts'
-import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
-import {
-  CodeCatalog,
-  type CodeEpoch,
-  type CodeQuery,
-  dependsOnCode,
-  unreplicatedIn,
-} from './code-catalog.ts'
+import type { Access, EngineRequest } from '../../engine.ts'
+import { createCache } from '../../../base/core/cache.ts'
+import type { SettingCarrier } from '../defaults/custom-names.ts'
+import { CodeCatalog, type CodeEpoch, type CodeQuery, dependsOnCode } from './code-catalog.ts'
 import { Effect, stateShownBy } from './code-map.ts'
 import { namesIn } from './code-text.ts'
 import { monitorsServer } from './server-objects.ts'
 import type { SharedParser } from './shared-parsers.ts'
-import type { StatementFacts } from './statement-facts.ts'
+import type { SavepointStep, StatementFacts } from './statement-facts.ts'
 import { type StatementKind, WRITE } from './statement-kinds.ts'
 import { StatementParser } from './statement-parser.ts'
 import { checkStatement, hasFormOfRead, partOfSession, poolerRefusal } from './statement-policy.ts'
-import { type StatementTraits, traitsOf } from './statement-traits.ts'
 import { SharedQuestion } from '../../../base/time/shared-question.ts'
 import { systemClock } from '../../../base/time/system-clock.ts'
 import { VERSION_QUERY } from './stored-code.ts'
@@ -35,6 +28,8 @@ const MISJUDGED_MAX = 256
 const MISJUDGED_CHARACTERS_MAX = 32 << 20
 /** Longer than the query's own timeouts. */
 const VERSION_TIMEOUT_MS = 15_000
+/** Other commands may commit on their own, or run event triggers. */
+const REPEATABLE = /^(?:Select|Insert|Update|Delete|Merge|Call)Stmt$/
 const EXPORTS_SNAPSHOT = /^(?:pg_catalog\.)?pg_export_snapshot$/
 
 /** Judges statements by the stored code of one server. */
@@ -47,6 +42,13 @@ export interface KindSource {
 export interface Inspection {
   readonly access: Access
   readonly facts: StatementFacts
+  /**
+   * True for a read. True for a write outside a transaction if a rollback undoes all that it and
+   * its triggers, rules and defaults can do. A gap in a serial column does not count.
+   */
+  readonly mayRepeat: boolean
+  /** Present if it is a write only because a server or the caller has said so. */
+  readonly isMisjudged?: true
   /** Present if it calls a function that only the primary answers rightly. */
   readonly asksPrimary?: true
   /** Present if it reads something that a replica may show otherwise. */
@@ -75,7 +77,10 @@ export function checkFitsReplica(
   const sender = isReadOnly === true ? 'read-only client' : 'client'
   if (asksPrimary === true) throw primaryReadError(sender)
   if (unreplicated !== undefined && acceptsReplica?.(unreplicated) === false)
-    throw primaryReadError(sender, 'a sequence or a foreign table')
+    throw primaryReadError(
+      sender,
+      unreplicated === 'setting' ? 'a custom setting' : 'a sequence or a foreign table',
+    )
 }
 
 function notHarmless(): Error {
@@ -101,25 +106,20 @@ async function parseOnce<Found>(
 
 export class StatementClassifier {
   readonly #parser: SharedParser
-  readonly #functions: FunctionCatalog
   readonly #code: CodeCatalog
-  /** The map of the code that `#functions` holds for. */
-  #functionsMap: CodeCatalog['map'] = null
   readonly #version: SharedQuestion<string>
   readonly #facts = new WeakMap<Shape, StatementFacts>()
   readonly #forms = new WeakMap<Shape, readonly StatementKind[]>()
-  /** Statements that look like reads but write, for example through a view. */
-  readonly #misjudged = new LruMap<true>(MISJUDGED_MAX, MISJUDGED_CHARACTERS_MAX)
+  /** Statements that look like reads but write, through code that the map does not show. */
+  readonly #misjudged = createCache<true>(MISJUDGED_MAX, MISJUDGED_CHARACTERS_MAX)
 
   constructor(
-    query: CatalogQuery,
     codeQuery: CodeQuery = () => Promise.resolve(null),
     parser: SharedParser = new StatementParser(),
-    unlessSilent?: UnlessSilent,
+    carrier?: () => SettingCarrier,
   ) {
     this.#parser = parser
-    this.#functions = new FunctionCatalog(query, unlessSilent)
-    this.#code = new CodeCatalog(codeQuery)
+    this.#code = new CodeCatalog(codeQuery, undefined, carrier)
     this.#version = new SharedQuestion({
       ask: () => codeQuery(VERSION_QUERY),
       defer: setImmediate,
@@ -133,59 +133,61 @@ export class StatementClassifier {
   }
 
   /**
+   * @param isWrite the caller has placed it as a write, perhaps because a replica has refused it
    * @throws MeshError ERR_SQL when it does not parse, is more than one statement, or of a kind that
    * is refused; ERR_QUERY_TOO_LARGE; ERR_OVERLOADED
    */
-  async inspect(sql: string, isInTransaction = false): Promise<Inspection> {
+  async inspect(sql: string, isInTransaction = false, isWrite = false): Promise<Inspection> {
     const facts = await this.#factsOf(sql)
     checkStatement(facts, isInTransaction)
-    const mayRead =
-      hasFormOfRead(facts) &&
-      this.#misjudged.get(sql) === undefined &&
-      ((await this.#areReads(facts.functions)) || (await this.#code.isVolatileCheck(facts)))
+    const isRead = hasFormOfRead(facts) && (await this.#code.judge(facts, sql)) !== 'write'
+    if (isRead && (isWrite || this.#misjudged.get(sql) === true))
+      return { access: 'write', facts, mayRepeat: false, isMisjudged: true }
     // A read-only transaction runs DECLARE, although that is no read.
     const effects =
-      mayRead || facts.kind === 'DeclareCursorStmt' ? await this.#code.effectsOf(facts) : 0
+      isRead || facts.kind === 'DeclareCursorStmt' ? await this.#code.effectsOf(facts) : 0
     // A replica would grant a lock without asking the primary.
     const access =
-      mayRead && (effects & (Effect.leavesState | Effect.locks)) === 0 ? 'read' : 'write'
+      isRead && (effects & (Effect.leavesState | Effect.locks)) === 0 ? 'read' : 'write'
+    const isRepeatable = !isInTransaction && REPEATABLE.test(facts.kind) && !facts.hidesTables
+    const mayRepeat =
+      access === 'read' || (isRepeatable && (await this.#code.isUndoneByRollback(facts, sql)))
     const asksAge =
       facts.asksXidAge === true &&
       !monitorsServer(facts.tables, facts.functions) &&
       !this.#code.checksServer(facts)
     const asksPrimary = asksAge || (effects & Effect.asksPrimary) !== 0
-    if (asksPrimary) return { access, facts, asksPrimary }
-    const unreplicated = unreplicatedIn(effects)
-    return unreplicated === null ? { access, facts } : { access, facts, unreplicated }
+    if (asksPrimary) return { access, facts, mayRepeat, asksPrimary }
+    const unreplicated = await this.#code.unreplicatedIn(facts, effects)
+    return { access, facts, mayRepeat, ...(unreplicated && { unreplicated }) }
   }
 
   /**
-   * Returns the kind of each statement of a text, by the own server's catalog or by `elsewhere`.
+   * Returns the kind of each statement of a text, by the own server's catalog or by `code`.
    * With a `version` of the stored code, none is harmless by an older one.
    * @throws MeshError when it does not parse
    */
   async kindsOf(
     sql: string,
     version: string | null = null,
-    elsewhere?: CodeCatalog,
+    code: CodeCatalog = this.#code,
   ): Promise<readonly StatementKind[]> {
-    const isCurrent = version === null || (await (elsewhere ?? this.#code).catchUp(version))
+    const isCurrent = version !== null && (await code.catchUp(version))
     const kinds: StatementKind[] = []
-    for (const parsed of await this.formsOf(sql)) {
-      const kind = isCurrent ? parsed : { ...parsed, harmless: undefined }
+    for (const kind of await this.formsOf(sql)) {
       const { functions, tables, uses } = kind
-      const isRead = await (elsewhere?.areReads(functions) ?? this.#areReads(functions))
+      const isQuery = kind.effect === 'read' || functions.length + tables.length > 0
+      const verdict = isQuery ? await code.judge(kind, sql) : 'read'
+      const isWrite = verdict === 'write' || (verdict === 'check' && kind.effect !== 'read')
+      const isKnown = version === null ? code.knows(functions) : isCurrent
+      const read = isKnown && verdict === 'read' ? kind : { ...kind, harmless: undefined }
       const write = { ...WRITE, functions, tables, ...(uses && { uses }) }
-      const code = elsewhere ?? this.#code
-      const isCheck = !isRead && kind.effect === 'read' && (await code.isVolatileCheck(kind))
-      // A read-only client may still call no volatile function.
-      const check = { ...kind, harmless: undefined }
-      const placed = await code.place(isRead ? kind : isCheck ? check : write)
+      const placed = await code.place(isWrite ? write : read)
       // Only the server that has exported a snapshot knows it, and importers go to the primary.
       const exportsSnapshot = functions.some((name) => EXPORTS_SNAPSHOT.test(name))
       kinds.push(exportsSnapshot ? { ...placed, isGrantedByReplica: true } : placed)
     }
-    return (elsewhere ?? this.#code).withColumnCalls(kinds, sql)
+    return code.withColumnCalls(kinds, sql)
   }
 
   /**
@@ -194,14 +196,14 @@ export class StatementClassifier {
    */
   async showsWrite(
     sql: string,
-    { access, facts }: Inspection,
+    { access, facts, isMisjudged }: Inspection,
     session: { ask(sql: string): Promise<string | null> },
   ): Promise<boolean> {
-    if (facts.writes || this.#misjudged.get(sql) === true) return true
+    if (facts.writes || isMisjudged === true) return true
     const version = await session.ask(VERSION_QUERY)
     // If the session may not read the code, assume that each volatile function writes.
     if (version === null && access === 'write') return true
-    const effects = await this.#code.effectsAt(version, facts)
+    const effects = await this.#code.effectsAt(version, facts, sql)
     return effects === null || (effects & Effect.changesRows) !== 0
   }
 
@@ -209,12 +211,8 @@ export class StatementClassifier {
   async checkHarmless(sql: string): Promise<void> {
     const forms = await this.formsOf(sql)
     const version = forms.some(dependsOnCode) ? await this.codeVersion() : null
-    if (version !== null && !(await this.#code.catchUp(version))) throw notHarmless()
-    for (const form of forms) {
-      const { harmless } = await this.#code.place(form)
-      if (harmless?.changesEncoding !== false || !(await this.#areReads(form.functions)))
-        throw notHarmless()
-    }
+    const kinds = await this.kindsOf(sql, version)
+    if (kinds.some(({ harmless }) => harmless?.changesEncoding !== false)) throw notHarmless()
   }
 
   /**
@@ -241,24 +239,14 @@ export class StatementClassifier {
     return map.mayVary(sql)
   }
 
-  async #areReads(functions: readonly string[]): Promise<boolean> {
-    if (functions.length === 0) return true
-    await this.#code.effectsOf({ functions, tables: [] })
-    if (this.#functionsMap !== this.#code.map) this.#functions.forget()
-    this.#functionsMap = this.#code.map
-    const areReads = await this.#functions.areReads(functions)
-    if (!this.#functions.knows(functions)) this.#code.handleGuess()
-    return areReads ?? (await this.#code.areReads(functions))
-  }
-
   /** Returns the kinds by the parser alone, from a cache. @throws MeshError as `kindsOf` */
   formsOf(sql: string): Promise<readonly StatementKind[]> {
     return parseOnce(sql, this.#forms, (text) => this.#parser.kinds(text))
   }
 
-  /** Returns the statement's traits; null if it does not parse. */
-  async traitsOf(sql: string): Promise<StatementTraits | null> {
-    return await this.#factsOf(sql).then(traitsOf, () => null)
+  /** Returns null also for a statement that does not parse, which `inspect` then reports. */
+  async savepointOf(sql: string): Promise<SavepointStep | null> {
+    return (await this.#factsOf(sql).catch(() => null))?.savepoint ?? null
   }
 
   #factsOf(sql: string): Promise<StatementFacts> {
@@ -273,10 +261,6 @@ export class StatementClassifier {
   /** Tables that the latest inspection of the statement found; empty once it is forgotten. */
   tablesOf(sql: string): readonly string[] {
     return this.#facts.get(shapeOf(sql))?.tables ?? []
-  }
-
-  forget(): void {
-    this.#functions.forget()
   }
 
   close(): void {

@@ -1,13 +1,14 @@
 /** Finds the statements that look like plain reads, but must not run on just any server. */
-import { setTimeout } from 'node:timers/promises'
 import { background } from '../../../base/background.ts'
-import { mayAct } from '../read-only/harmless-code.ts'
-import { CodeMap, Effect } from './code-map.ts'
+import { waitAtMost } from '../../../base/time/clock.ts'
+import { systemClock } from '../../../base/time/system-clock.ts'
+import { NO_REPLICAS, type SettingCarrier, UNKNOWN_NAME } from '../defaults/custom-names.ts'
+import { isKnownRead, mayAct } from '../read-only/harmless-code.ts'
+import { behind, CodeMap, Effect } from './code-map.ts'
 import { isPrimaryFunction, monitorsServer, showsOnlyState } from './server-objects.ts'
-import type { StatementFacts } from './statement-facts.ts'
+import { ownName, type StatementFacts } from './statement-facts.ts'
 import type { StatementKind } from './statement-kinds.ts'
-import { KNOWN_READS } from './statement-policy.ts'
-import { CODE_QUERY, FULL_VERSION, StoredCode } from './stored-code.ts'
+import { CODE_QUERY, StoredCode } from './stored-code.ts'
 import type { Unreplicated } from './unreplicated.ts'
 
 /**
@@ -53,11 +54,18 @@ export class CodeCatalog {
   #checkedMs = -Infinity
   #hasGuessed = false
   readonly #mustKnow: () => boolean
-  /** Rises when a check of the stored code finds a change, fails, or follows `handleGuess`. */
+  readonly #carrier: () => SettingCarrier
+  #carrierVersion = 0
+  /** Rises when a check of the stored code finds a change, fails, or follows a guess. */
   epoch = 0
 
   /** While `mustKnow` holds and the server cannot be asked, no new name is harmless. */
-  constructor(query: CodeQuery, mustKnow: () => boolean = () => false) {
+  constructor(
+    query: CodeQuery,
+    mustKnow: () => boolean = () => false,
+    carrier = (): SettingCarrier => NO_REPLICAS,
+  ) {
+    this.#carrier = carrier
     this.#query = query
     this.#mustKnow = mustKnow
   }
@@ -74,12 +82,10 @@ export class CodeCatalog {
   holds(epoch: number): boolean {
     const ageMs = performance.now() - this.#checkedMs
     if (ageMs >= RECHECK_MS && this.#checking === null) background(this.#check([]))
+    const { version } = this.#carrier()
+    if (version !== this.#carrierVersion) this.epoch++
+    this.#carrierVersion = version
     return epoch === this.epoch && ageMs < VALID_MS
-  }
-
-  /** A statement was classified without the server's answer. The next check raises the epoch. */
-  handleGuess(): void {
-    this.#hasGuessed = true
   }
 
   /**
@@ -100,24 +106,23 @@ export class CodeCatalog {
    * Returns null if that version cannot be loaded soon, for example because it is not committed.
    * @param version null if it is unknown; then the map counts as it is
    */
-  async effectsAt(version: string | null, used: Used): Promise<number | null> {
+  async effectsAt(version: string | null, used: Used, sql: string): Promise<number | null> {
     if (version !== null && !this.#code.hasVersion(version)) {
-      const late = setTimeout(RELOAD_WAIT_MS, undefined, { ref: false })
-      await Promise.race([this.catchUp(version, false), late])
+      await waitAtMost(systemClock, RELOAD_WAIT_MS, this.catchUp(version, false))
       if (!this.#code.hasVersion(version)) return null
     }
-    return (this.map ?? ONLY_BUILT_IN).effectsOf(allNamesOf(used))
+    const map = this.map ?? ONLY_BUILT_IN
+    return map.effectsOf(allNamesOf(used)) | map.hiddenWritesIn(sql)
   }
 
   /** Returns the statement's effects, as a sum of `Effect`. */
   async effectsOf(used: Used): Promise<number> {
     const names = namesOf(used)
     if (names.length === 0) return 0
-    if (!this.#code.isConfirmed(names, RECHECK_MS)) {
-      const checked = this.#check(names)
-      if (this.#code.isConfirmed(names, VALID_MS)) background(checked)
-      else await checked
-    }
+    // The check under way may have begun before a new name was defined.
+    if (!this.#code.isConfirmed(names, VALID_MS)) await this.#checking
+    if (!this.#code.isConfirmed(names, VALID_MS)) await this.#check(names)
+    else if (!this.#code.isConfirmed(names, RECHECK_MS)) background(this.#check(names))
     // An old map also serves while the server cannot be asked for a newer one.
     const map = this.#code.map ?? ONLY_BUILT_IN
     let effects = map.effectsOf(names)
@@ -139,14 +144,39 @@ export class CodeCatalog {
   }
 
   /**
+   * Decides for all interfaces whether a statement with the form of a read is one. It is if it
+   * calls no volatile function itself, and all the code that it can reach only reads. A `check` is
+   * a read that a read-only client may not send. `sql` is the text that has the statement.
+   */
+  async judge(used: Used, sql: string): Promise<'read' | 'check' | 'write'> {
+    const effects = await this.effectsOf(used)
+    const { map, mustLoad } = this.#code
+    if (((effects | (map?.hiddenWritesIn(sql) ?? 0)) & Effect.writes) !== 0) return 'write'
+    const isRead = (name: string): boolean =>
+      map?.isVolatile(ownName(name)) !== true &&
+      (!mustLoad || isKnownRead(name) || map?.hasCode(`${ownName(name)}(`) === true)
+    if (used.functions.every(isRead)) return 'read'
+    return this.#isVolatileCheck(used, effects) ? 'check' : 'write'
+  }
+
+  /** Whether a rollback undoes all that a write does, with its triggers, rules and defaults. */
+  async isUndoneByRollback(used: Used, sql: string): Promise<boolean> {
+    await this.effectsOf(used)
+    const { map, mustLoad } = this.#code
+    if (map === null || mustLoad) return false
+    // A write casts its values to the types of its columns.
+    const effects = map.effectsOf([...allNamesOf(used), behind('::')], true)
+    return ((effects | map.hiddenWritesIn(sql)) & Effect.outlastsRollback) === 0
+  }
+
+  /**
    * Whether the statement checks its server, and each of its volatile functions asks about recovery
    * and changes nothing. A function is volatile unless its author says otherwise.
    */
-  async isVolatileCheck(used: Used): Promise<boolean> {
-    const effects = await this.effectsOf(used)
+  #isVolatileCheck(used: Used, effects: number): boolean {
     const { map } = this
     if (map === null || (effects & ACTS) !== 0 || !this.checksServer(used)) return false
-    const volatile = used.functions.map(nameOf).filter((name) => map.isVolatile(name))
+    const volatile = used.functions.map(ownName).filter((name) => map.isVolatile(name))
     const isCheck = (name: string): boolean => {
       const asked = map.subjectsOf([`${name}(`])
       // A function that raises an error may ask only to make sure that it runs at the primary.
@@ -161,20 +191,14 @@ export class CodeCatalog {
     if (map === null || (effects & ACTS) !== 0 || this.#isUnchecked(used)) return false
     const asked = map.subjectsOf(allNamesOf(used))
     const isPlain = (name: string): boolean =>
-      KNOWN_READS.has(nameOf(name)) || map.hasCode(`${nameOf(name)}(`)
+      isKnownRead(ownName(name)) || map.hasCode(`${ownName(name)}(`)
     const readsRows = asked.has('catalog') || asked.has('data')
     return asked.has('recovery') && !readsRows && showsOnlyState([], used.functions, isPlain)
   }
 
-  /** Whether none of the functions is volatile. Without a map only the usual ones pass. */
-  async areReads(functions: readonly string[]): Promise<boolean> {
-    await this.effectsOf({ functions, tables: [] })
-    const { map } = this.#code
-    return functions.every((name) =>
-      map === null
-        ? KNOWN_READS.has(name.replace(/^pg_catalog\./, ''))
-        : !map.isVolatile(nameOf(name)),
-    )
+  /** Whether these functions are known, even if the last check of the code has failed. */
+  knows(functions: readonly string[]): boolean {
+    return this.#failedMs === -Infinity || functions.every(isKnownRead)
   }
 
   #isUnknown(used: Used): boolean {
@@ -197,8 +221,7 @@ export class CodeCatalog {
     const tie = this.#tieOf(written, effects)
     const callsWriter =
       written.effect === 'write' &&
-      (this.map === null || (effects & Effect.writes) !== 0) &&
-      written.functions.length > 0
+      (this.map === null ? written.functions.length > 0 : (effects & Effect.writes) !== 0)
     const kind = this.#withCodeSettings(
       {
         ...this.#withoutFalseExemption(written),
@@ -214,7 +237,7 @@ export class CodeCatalog {
       return { ...kind, server: 'primary', isGrantedByReplica: true }
     if ((effects & (Effect.needsPrimary | Effect.asksPrimary)) !== 0)
       return { ...kind, server: 'primary' }
-    const unreplicated = unreplicatedIn(effects)
+    const unreplicated = await this.unreplicatedIn(written, effects)
     if (unreplicated !== null && kind.server !== 'primary')
       return { ...kind, server: 'primary', unreplicated }
     const isPlainRead = kind.effect === 'read' && kind.uses !== undefined
@@ -229,13 +252,32 @@ export class CodeCatalog {
     return asksOwn ? { ...kind, server: 'own' } : kind
   }
 
+  /** Names what a replica may answer otherwise than the primary; null if there is nothing. */
+  async unreplicatedIn(
+    { settings = [], functions, tables }: Used & Pick<StatementKind, 'settings'>,
+    effects: number,
+  ): Promise<Unreplicated | null> {
+    if ((effects & Effect.readsSequence) !== 0) return 'sequence'
+    if ((effects & Effect.readsForeignTable) !== 0) return 'foreign-table'
+    const inCode = (effects & Effect.readsSetting) === 0 ? [] : (this.map?.readSettings ?? [])
+    const names = [...settings, ...inCode].filter((name) => name !== UNKNOWN_NAME)
+    // A tool that walks through `pg_settings` asks about its own server.
+    const isComputed =
+      (effects & Effect.readsUnknownSetting) !== 0 ||
+      (settings.includes(UNKNOWN_NAME) && !monitorsServer(tables, functions))
+    if (isComputed) return 'setting'
+    if (names.length === 0 || (await this.#carrier().carries(names))) return null
+    this.#hasGuessed = true
+    return 'setting'
+  }
+
   /**
    * The parser takes names for PostgreSQL's own. A user's table or function may have one of them.
    */
   #withoutFalseExemption(kind: StatementKind): StatementKind {
     const { map } = this
     if (kind.shows !== 'state' || map === null) return kind
-    const callsCode = kind.functions.some((name) => map.hasCode(`${nameOf(name)}(`))
+    const callsCode = kind.functions.some((name) => map.hasCode(`${ownName(name)}(`))
     if (!callsCode && !map.subjectsOf(allNamesOf(kind)).has('data')) return kind
     const { shows: _, ...read } = kind
     return { ...read, effect: 'read' }
@@ -286,7 +328,9 @@ export class CodeCatalog {
 
   async #ask(names: readonly string[], isNeeded: boolean): Promise<void> {
     const code = this.#code
-    const version = code.mustLoad ? '' : await this.#valueOf(`SELECT ${FULL_VERSION}`, isNeeded)
+    const version = code.mustLoad
+      ? ''
+      : await this.#valueOf(`SELECT ${code.placingVersion}`, isNeeded)
     if (version === null || code.confirm(version, names)) return
     const value = await this.#valueOf(CODE_QUERY, isNeeded)
     if (value !== null) code.load(value, names)
@@ -297,11 +341,6 @@ export class CodeCatalog {
     this.#failedMs = value === null ? performance.now() : -Infinity
     return value
   }
-}
-
-export function unreplicatedIn(effects: number): Unreplicated | null {
-  if ((effects & Effect.readsSequence) !== 0) return 'sequence'
-  return (effects & Effect.readsForeignTable) !== 0 ? 'foreign-table' : null
 }
 
 /** Whether a change of the stored code can change the verdict on a statement. */
@@ -317,9 +356,5 @@ function namesOf({ functions, tables }: Used): string[] {
 }
 
 function allNamesOf({ functions, tables }: Used): string[] {
-  return [...tables.map(nameOf), ...functions.map((name) => `${nameOf(name)}(`)]
-}
-
-function nameOf(qualified: string): string {
-  return qualified.slice(qualified.lastIndexOf('.') + 1).toLowerCase()
+  return [...tables.map(ownName), ...functions.map((name) => `${ownName(name)}(`)]
 }

@@ -3,14 +3,15 @@
  * Each name has the effects of all that its code names in turn. Schemas and overloads are not told
  * apart, so the map errs towards an effect.
  */
+import { perShape, shapeOf } from '../../../sql/postgres-shape.ts'
 import { mayBeVolatile } from '../../../sql/volatile-sql.ts'
 import { type Definition, varyingTest } from '../../varying-names.ts'
-import { isHarmlessFunction, showsEscape } from '../read-only/harmless-code.ts'
+import { customNames, customNamesIn, UNKNOWN_NAME } from '../defaults/custom-names.ts'
+import { isHarmlessFunction, isListedAs, showsEscape } from '../read-only/harmless-code.ts'
 import {
-  commandsIn,
   LASTING_FUNCTIONS,
   namesIn,
-  onlyHandlesRows,
+  readCode,
   settingsIn,
   transactionSettingsIn,
 } from './code-text.ts'
@@ -23,7 +24,7 @@ import {
   subjectOfFunction,
   subjectOfRelation,
 } from './server-objects.ts'
-import { HARMLESS_VOLATILE } from './statement-policy.ts'
+import { INNER_DOT, ownName } from './statement-facts.ts'
 
 export const Effect = {
   /** Runs code that may do anything. PostgreSQL lets even a stable function call `set_config`. */
@@ -64,10 +65,15 @@ export const Effect = {
   setsSequence: 1 << 17,
   readsSequence: 1 << 18,
   readsForeignTable: 1 << 19,
-  /** A function that shows a write, or has no body to look at. It must not be declared STABLE. */
+  /** Writes or locks, or is volatile code that we can neither inspect nor know as harmless. */
   writes: 1 << 20,
-  /** The code writes or locks rows. Harmless C functions, like `uuid_generate_v4`, do not count. */
+  /** Writes, or runs computed SQL in a function that is declared to only read. */
   changesRows: 1 << 21,
+  /** Reads one of `CodeMap.readSettings`. */
+  readsSetting: 1 << 22,
+  readsUnknownSetting: 1 << 23,
+  /** May do what no rollback undoes, like `nextval`, dblink, COMMIT or computed SQL. */
+  outlastsRollback: 1 << 24,
 } as const
 
 /**
@@ -75,24 +81,30 @@ export const Effect = {
  * that it calls, like effects, but only `subjectsOf` returns them.
  */
 const SUBJECTS: Readonly<Record<Subject, number>> = {
-  recovery: 1 << 22,
-  state: 1 << 23,
-  catalog: 1 << 24,
-  age: 1 << 25,
-  transactions: 1 << 26,
-  data: 1 << 27,
-  refusal: 1 << 28,
+  recovery: 1 << 25,
+  state: 1 << 26,
+  catalog: 1 << 27,
+  age: 1 << 28,
+  transactions: 1 << 29,
+  data: 1 << 30,
+  refusal: 1 << 31,
 }
 const EFFECTS = SUBJECTS.recovery - 1
+const WRITING = Effect.writes | Effect.changesRows
+const ANY_WRITE = WRITING | Effect.outlastsRollback
 
 /**
  * A row of `CODE_QUERY`.
- * - `function`, with its body; `volatile`: a volatile function in C.
+ * - `function`, with its body; `volatile`: a volatile function in any language.
+ * - `unreadable`: a function with a body, of which some overload is not in SQL or PL/pgSQL.
+ * - `behind`: code that a token of `readCode` may run. The name is empty if it needs no token.
+ * - `materialized`: a view whose code runs only when it is refreshed.
  * - `trigger`: a trigger's function in PL/pgSQL, with its body; `fires`: a table's use of one.
  * - `read`, `write`: code that runs when a relation is read, or changed.
  * - `opaque`: a foreign table, or a domain with its checks.
  * - `primary`: an unlogged table or sequence. `sequence`: another sequence.
  * - `foreign`: a foreign table, or a table that has one as a partition or child, with its schema.
+ * - `setting`: a view or policy reads the setting of that name; null if the name is computed.
  * - `own`: a user's table whose name begins like those of PostgreSQL.
  * - `table`: a relation that stores rows, or a view of PostgreSQL itself.
  * - `cascade`: a change of this table may change others. `operator`: code that runs without its
@@ -102,6 +114,9 @@ export type StoredObject = readonly [
   kind:
     | 'function'
     | 'volatile'
+    | 'unreadable'
+    | 'behind'
+    | 'materialized'
     | 'trigger'
     | 'fires'
     | 'read'
@@ -110,6 +125,7 @@ export type StoredObject = readonly [
     | 'primary'
     | 'sequence'
     | 'foreign'
+    | 'setting'
     | 'own'
     | 'table'
     | 'cascade'
@@ -126,6 +142,11 @@ export const LOCKS_ROWS = 'row_lock'
 
 export const SETVAL = 'setval('
 
+/** Lists the keys of the code that uses each name. */
+type Users = Map<string, string[]>
+
+const LEXED_CHARACTERS_MAX = 64 << 10
+const ONLY_FOR_WRITES = /^(?:unreadable|behind|materialized)$/
 const SEQUENCE_STATE = /^pg_(?:sequences|sequence_last_value\(|get_sequence_data\()$/
 const SESSION_LOCK = /^pg_(?:try_)?advisory_lock(?:_shared)?\($/
 const TRANSACTION_LOCK = /^pg_(?:try_)?advisory_xact_lock(?:_shared)?\($/
@@ -139,8 +160,6 @@ const COMMITS = /(?:commit|rollback)\s*(?:[;(]|and\b)/i
 /** `row.name` may call a function. It is mostly a column, so only effects on settings count. */
 const FIELD = /\.\s*"?(\w+)/g
 const OF_SETTINGS = Effect.tiesTransaction | Effect.hidesLocalSetting | Effect.leavesState
-const OTHER_WRITES =
-  /\b(?:create(?! or replace function)|alter|drop|grant|revoke|refresh|lock|notify|call|copy|execute|share)\s/i
 /** Code that takes a value from a sequence before any `lastval()` needs no earlier one. */
 const SEQUENCE_USE = /\b(?:(insert|nextval|execute)|lastval)\b/i
 const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
@@ -179,26 +198,34 @@ export class CodeMap {
   readonly all: number
   /** Whether the change of some table runs code that leaves state in the session. */
   readonly writesLeaveState: boolean
+  /** Whether the change of some table runs code that no rollback undoes. */
+  readonly writesOutlastRollback: boolean
   /** The settings with a dot that the code sets by name. */
   readonly settingNames: readonly string[]
+  /** The custom settings that the code reads by name. */
+  readonly readSettings: readonly string[]
   /** The settings that the code may make for a transaction, in the order for setting them. */
   readonly transactionSettings: readonly string[]
   readonly #objects: readonly StoredObject[]
+  /** The tokens behind which some code writes. */
+  readonly #hiding: readonly string[]
+  readonly #writesInText = perShape((text) => this.#findWrites(text))
   #mayVary: ((sql: string) => boolean) | undefined
 
-  constructor(objects: readonly StoredObject[]) {
-    this.#objects = objects
-    const users = new Map<string, string[]>()
-    const uses = (user: string, name: string): void => {
-      if (!users.has(name)) users.set(name, [])
-      users.get(name)?.push(user)
-    }
+  constructor(all: readonly StoredObject[]) {
+    const objects = (this.#objects = all.filter(([kind]) => !ONLY_FOR_WRITES.test(kind)))
+    const users: Users = new Map()
+    const uses = (user: string, name: string): void => addUser(users, user, name)
     const settingNames = new Set<string>()
     const localNames = new Set<string>()
-    const namesOf = (wanted: StoredObject[0]): Set<string> =>
-      new Set(objects.flatMap(([kind, name]) => (kind === wanted ? name : [])))
-    const withBody = namesOf('function')
-    const volatile = namesOf('volatile')
+    const readSettings = new Set<string>()
+    const reads = (key: string, settings: readonly string[]): void => {
+      for (const setting of settings) {
+        this.#add(key, setting === UNKNOWN_NAME ? Effect.readsUnknownSetting : Effect.readsSetting)
+        if (setting !== UNKNOWN_NAME) readSettings.add(setting)
+      }
+    }
+    const withBody = namesOf(objects, 'function')
     const ofComputedSql = objects.some(([kind]) => kind === 'foreign')
       ? Effect.readsForeignTable
       : 0
@@ -209,6 +236,10 @@ export class CodeMap {
         this.#add(key, SUBJECTS[kind === 'own' ? 'data' : subjectOfRelation(name)])
         continue
       }
+      if (kind === 'setting') {
+        reads(key, customNames(code ?? undefined))
+        continue
+      }
       if (kind === 'sequence') this.#add(key, Effect.readsSequence)
       if (kind === 'foreign') {
         this.#add(key, Effect.readsForeignTable)
@@ -216,10 +247,10 @@ export class CodeMap {
         continue
       }
       if (kind === 'read' || kind === 'function') this.#stored.add(key)
-      if (kind === 'primary') this.#add(key, Effect.needsPrimary)
-      if (mayDoAnything(kind, name, code)) this.#add(key, Effect.runs)
+      if (kind === 'primary') this.#add(key, Effect.needsPrimary | Effect.asksPrimary)
+      if (runsFreely(kind, name, code)) this.#add(key, Effect.runs)
       if (kind === 'trigger') this.#add(key, Effect.tiesTransaction)
-      if (kind === 'volatile' && (withBody.has(written) || !HARMLESS_VOLATILE.has(name))) {
+      if (kind === 'volatile' && (withBody.has(written) || !isListedAs('reads', name))) {
         this.#volatile.add(name)
         // Behind a view it may lock a table, or catch the replica's refusal of its write.
         this.#add(key, Effect.tiesTransaction)
@@ -230,10 +261,6 @@ export class CodeMap {
         uses(`.${name}`, key)
       }
       const isOpaque = kind === 'volatile' && !withBody.has(written)
-      const body = kind === 'function' ? (code ?? '') : ''
-      if (isOpaque ? !HARMLESS_VOLATILE.has(name) : showsWrite(body)) this.#add(key, Effect.writes)
-      const changesRows = code === LOCKS_ROWS || runsWrite(body, volatile.has(written))
-      if (isOpaque ? !isHarmlessFunction(name) : changesRows) this.#add(key, Effect.changesRows)
       if (isOpaque ? !isHarmlessFunction(name) : showsEscape(code ?? ''))
         this.#add(key, Effect.escapes)
       if (
@@ -241,6 +268,7 @@ export class CodeMap {
       )
         this.#add(key, Effect.tiesTransaction)
       if (code === null) continue
+      if (kind === 'function' || kind === 'opaque') reads(key, customNamesIn(code))
       if (key.endsWith('!') || SEQUENCE_USE.exec(code)?.[1]) this.#withOwnLastval.add(key)
       for (const setting of settingsIn(code).names) settingNames.add(setting.toLowerCase())
       for (const setting of transactionSettingsIn(code))
@@ -264,12 +292,21 @@ export class CodeMap {
     this.#spread(users)
     this.writesLeaveState = (this.#addUnseenWays(objects) & Effect.leavesState) !== 0
     this.#spread(users)
+    this.#hiding = this.#addWrites(all)
+    this.writesOutlastRollback = [...this.#effects].some(
+      ([key, effects]) => key.endsWith('!') && (effects & Effect.outlastsRollback) !== 0,
+    )
     const unnamed = this.#effects.get('') ?? 0
     this.#unnamed =
-      (unnamed & (Effect.runs | Effect.hidesLocalSetting)) |
+      (unnamed &
+        (Effect.runs |
+          Effect.hidesLocalSetting |
+          Effect.readsSetting |
+          Effect.readsUnknownSetting)) |
       ((unnamed & TIES) === 0 ? 0 : Effect.tiesTransaction)
     this.all = [...this.#effects.values()].reduce((all, effects) => all | effects, 0) & EFFECTS
     this.settingNames = [...settingNames]
+    this.readSettings = [...readSettings]
     this.transactionSettings = [...localNames, ...CONTEXT_SETTINGS]
   }
 
@@ -278,9 +315,23 @@ export class CodeMap {
     return (this.#mayVary ??= varyingTest(this.#objects.flatMap(definitionOf)))(sql)
   }
 
-  /** Whether a read may do what no rollback undoes, such as a write by dblink in a view. */
-  mayEscape(sql: string): boolean {
-    return (this.effectsOf(namesIn(sql)) & Effect.escapes) !== 0
+  /**
+   * Returns the writing effects of the code that a text runs without naming it as a function or a
+   * relation: that of operators, casts, domains, `row.function`, and SQL in strings.
+   */
+  hiddenWritesIn(sql: string): number {
+    return this.#writesInText(shapeOf(sql))
+  }
+
+  #findWrites(sql: string): number {
+    // A bulk load is too long to lex in this thread, so any occurrence of a token counts.
+    const isLong = sql.length > LEXED_CHARACTERS_MAX
+    const { tokens, indirect } = readCode(isLong ? '' : sql)
+    const lower = isLong ? `:: ${sql.toLowerCase()}` : ''
+    // The empty token occurs in every text.
+    const has = (token: string): boolean => lower.includes(token.replace(/^\.|\($/, ''))
+    const used = this.#hiding.filter((token) => tokens.has(token) || has(token))
+    return this.effectsOf([...indirect, ...used.map(behind)]) & ANY_WRITE
   }
 
   /** Whether a function of this name may write. */
@@ -299,7 +350,10 @@ export class CodeMap {
   isOrdinaryTable(qualified: string): boolean {
     const [schema, name, ...more] = qualified.split('.')
     if (name === undefined || more.length > 0 || schema === '') return false
-    return !this.#foreign.has(qualified) && !this.hasCode(name.toLowerCase())
+    return (
+      !this.#foreign.has(`${schema}.${name}`.replaceAll(INNER_DOT, '.')) &&
+      !this.hasCode(ownName(name))
+    )
   }
 
   /** Returns what a statement with these names asks about, also in the code behind them. */
@@ -335,6 +389,43 @@ export class CodeMap {
     return any
   }
 
+  /**
+   * Adds the effects of `ANY_WRITE`. They keep reads off the replicas, so they follow only tokens,
+   * and not the words in comments and strings as the other effects do. Returns `#hiding`.
+   */
+  #addWrites(objects: readonly StoredObject[]): string[] {
+    const users: Users = new Map()
+    const [withBody, volatile] = [namesOf(objects, 'function'), namesOf(objects, 'volatile')]
+    const unreadable = namesOf(objects, 'unreadable')
+    const materialized = namesOf(objects, 'materialized')
+    const hiding = new Set([...namesOf(objects, 'behind')].map((token) => token.toLowerCase()))
+    for (const [kind, written, code] of objects) {
+      const name = written.toLowerCase()
+      const key = kind === 'behind' ? behind(name) : keyOf(kind, name)
+      const isOpaque = kind === 'volatile' && (unreadable.has(written) || !withBody.has(written))
+      if (isOpaque && !isHarmlessFunction(name))
+        this.#add(key, isListedAs('undone', name) ? WRITING : ANY_WRITE)
+      if (kind === 'foreign') this.#add(changeOf(name), ANY_WRITE)
+      if (code === null || /^(?:foreign|setting|operator)$/.test(kind)) continue
+      if (kind === 'read' && materialized.has(written)) continue
+      const { tokens, indirect, writes, mayDoAnything } = readCode(code)
+      // The server refuses the writing commands of a function that is not volatile.
+      const mayWrite = kind === 'trigger' || (kind === 'function' && volatile.has(written))
+      if (code === LOCKS_ROWS || (mayWrite && writes)) this.#add(key, WRITING)
+      if (mayDoAnything) this.#add(key, mayWrite ? ANY_WRITE : Effect.changesRows)
+      const inStrings = kind === 'function' && unreadable.has(written) ? namesIn(code) : []
+      for (const used of [...tokens, ...indirect, ...inStrings]) {
+        addUser(users, key, used)
+        if (hiding.has(used)) addUser(users, key, behind(used))
+        if ((mayWrite && writes) || key.endsWith('!')) addUser(users, key, changeOf(used))
+        if (kind === 'read') addUser(users, changeOf(name), changeOf(used))
+      }
+      if (kind === 'read') for (const one of READ_ANY) addUser(users, one, name)
+    }
+    this.#spread(users, ANY_WRITE)
+    return [...hiding].filter((token) => this.#effects.has(behind(token)))
+  }
+
   /** Returns whether that was news. */
   #add(key: string, effects: number): boolean {
     const known = this.#effects.get(key) ?? 0
@@ -343,10 +434,11 @@ export class CodeMap {
   }
 
   /** Passes the effects of each name on to the code that uses it. */
-  #spread(users: ReadonlyMap<string, readonly string[]>): void {
+  #spread(users: Users, only?: number): void {
     const changed = [...users.keys()]
     for (let name = changed.pop(); name !== undefined; name = changed.pop()) {
-      const effects = this.#effectsAndSubjectsOf(name) & (name.startsWith('.') ? OF_SETTINGS : ~0)
+      const mask = only ?? (name.startsWith('.') ? OF_SETTINGS : ~0)
+      const effects = this.#effectsAndSubjectsOf(name) & mask
       for (const user of users.get(name) ?? []) {
         const passed = this.#withOwnLastval.has(user) ? effects & ~Effect.readsLastval : effects
         if (this.#add(user, passed)) changed.push(user)
@@ -388,7 +480,7 @@ export function stateShownBy(code: string): number {
 /** An object without code is a volatile function, a sequence, or a foreign or unlogged table. */
 function definitionOf([kind, written, code]: StoredObject): Definition[] {
   if (kind === 'trigger' || kind === 'fires' || kind === 'write') return []
-  if (kind === 'table' || kind === 'own' || kind === 'foreign') return []
+  if (kind === 'table' || kind === 'own' || kind === 'foreign' || kind === 'setting') return []
   const lower = written.toLowerCase()
   const name = kind === 'volatile' || kind === 'operator' ? keyOf(kind, lower) : lower
   const varies =
@@ -398,22 +490,24 @@ function definitionOf([kind, written, code]: StoredObject): Definition[] {
   return [{ name, code: code ?? '', varies }]
 }
 
-function showsWrite(code: string): boolean {
-  return WRITES.test(code) || OTHER_WRITES.test(code)
+function namesOf(objects: readonly StoredObject[], wanted: StoredObject[0]): Set<string> {
+  return new Set(objects.flatMap(([kind, name]) => (kind === wanted ? name : [])))
 }
 
-/**
- * Whether a function's own commands may write. The server refuses such commands unless the function
- * is volatile, but computed SQL may still call another function that writes.
- */
-function runsWrite(body: string, isVolatile: boolean): boolean {
-  return (isVolatile || COMPUTED_SQL.test(body)) && showsWrite(body) && showsWrite(commandsIn(body))
+function addUser(users: Users, user: string, name: string): void {
+  if (!users.has(name)) users.set(name, [])
+  users.get(name)?.push(user)
 }
 
-function mayDoAnything(kind: StoredObject[0], name: string, code: string | null): boolean {
-  if (kind === 'volatile') return !HARMLESS_VOLATILE.has(name) && name !== 'pg_notify'
-  if (kind === 'trigger') return code === null || !onlyHandlesRows(code)
+function runsFreely(kind: StoredObject[0], name: string, code: string | null): boolean {
+  if (kind === 'volatile') return !isListedAs('reads', name) && name !== 'pg_notify'
+  if (kind === 'trigger') return code === null || !readCode(code).onlyHandlesRows
   return kind === 'function' || kind === 'write' || kind === 'opaque'
+}
+
+/** The key of the code that a token of `readCode` may run. */
+export function behind(token: string): string {
+  return `behind ${token}`
 }
 
 function changeOf(table: string): string {

@@ -3,7 +3,24 @@
  * may use, and the settings of applications, which no view lists. Strings are searched too, since
  * they may be run.
  */
-import { dependsOnStringSetting, SqlLexer } from '../../../sql/lexer.ts'
+import { patternOf } from '../../../postgres-protocol/settings/harmless-settings.ts'
+import { dependsOnStringSetting, SqlLexer, type TokenKind } from '../../../sql/lexer.ts'
+import { nameValue, stringValue } from '../../../sql/quoting.ts'
+import { RUNS_SQL } from '../read-only/harmless-code.ts'
+
+/** Facts from the tokens of SQL or PL/pgSQL, including those of a constant EXECUTE or DO. */
+export interface CodeFacts {
+  /** Names, calls as `name(`, fields as `.name`, operators, and `::` for any cast. */
+  readonly tokens: Set<string>
+  /** The names that a parse tree does not show as used: in strings, or called as `(value).name`. */
+  readonly indirect: Set<string>
+  /** It has a command that writes or locks. */
+  writes: boolean
+  /** It runs computed SQL, or has a command that no rollback undoes. */
+  mayDoAnything: boolean
+  /** It can change its session only through the code that it names. */
+  onlyHandlesRows: boolean
+}
 
 export interface SettingsInText {
   /** Whether a call of `set_config` may outlast the transaction. */
@@ -41,27 +58,71 @@ const OTHER_COMMAND =
   /^(?:ALTER|ANALY[SZ]E|CALL|CLOSE|CLUSTER|COPY|CREATE|DEALLOCATE|DISCARD|DO|DROP|EXPLAIN|FETCH|GRANT|IMPORT|(?:UN)?LISTEN|LOAD|MOVE|OPEN|PREPARE|REASSIGN|REFRESH|REINDEX|(?:RE)?SET|REVOKE|SECURITY|COMMENT|TRUNCATE)$/
 /** Computed SQL, objects of the session, and names that the server may read otherwise. */
 const UNCERTAIN = /\b(?:execute|cursor|pg_settings|pg_temp\w*|temp|temporary)\b|u&|\w{64}/i
-/** The ways in which PL/pgSQL and the other procedural languages run a string. */
-const RUNS_STRING = /\b(?:execute\b|spi[_.]|do\s*(?:[$']|language\b))/i
+/** Matches a token together with the one before it and the one after it. */
+const WRITE_COMMAND = new RegExp(
+  `^(?:\\S* (?:(?:INSERT|MERGE) INTO|DELETE FROM|COMMENT ON|SECURITY LABEL|IMPORT FOREIGN)$` +
+    `|(?!AS |\\. )\\S* UPDATE |(?:FOR|KEY) SHARE )`,
+)
+/** Any other token shows that the word before it is a column or a variable. */
+const AFTER_COMMAND = /^(?!(?:END|ELSE|WHEN|IN)$)[\w;('"]/
+const OTHER_WRITE = patternOf(`CREATE ALTER DROP TRUNCATE GRANT REVOKE REASSIGN REFRESH LOCK NOTIFY
+  LISTEN ANALYZE ANALYSE CLUSTER REINDEX`)
+const NOT_UNDONE = /^(?:COMMIT|ROLLBACK|COPY|LOAD|CHECKPOINT)$/
+/** PostgreSQL cuts longer names. */
+const NAME_MAX = 63
+const AFTER_CONSTANT = /^(?:;|INTO|USING|LOOP)$/
 
-/** Whether a body in PL/pgSQL can change its session only through the code that it names. */
-export function onlyHandlesRows(body: string): boolean {
-  if (UNCERTAIN.test(body) || dependsOnStringSetting(body)) return false
-  const lexer = new SqlLexer(body, 'postgres')
-  for (let last = ''; lexer.next() !== null; last = lexer.text.toUpperCase()) {
-    if (BEFORE_COMMAND.test(last) && OTHER_COMMAND.test(lexer.keyword)) return false
-    if (lexer.kind !== 'string' && /[^\0-\x7f]/.test(lexer.text)) return false
+export function readCode(code: string): CodeFacts {
+  const facts: CodeFacts = {
+    tokens: new Set(),
+    indirect: new Set(),
+    writes: false,
+    mayDoAnything: false,
+    onlyHandlesRows: !UNCERTAIN.test(code) && !dependsOnStringSetting(code),
   }
-  return true
+  // With `standard_conforming_strings` off, a string goes on after a quote behind a backslash.
+  const texts = dependsOnStringSetting(code) ? [code, code.replace(/\\[^]/g, '__')] : [code]
+  for (const text of texts) texts.push(...addFacts(text, facts))
+  const runsSql = [...facts.tokens].some((token) => RUNS_SQL.test(token))
+  if (runsSql || facts.mayDoAnything) for (const name of namesIn(code)) facts.indirect.add(name)
+  return facts
 }
 
-/** Returns a function's body without comments and strings, unless it may run a string as SQL. */
-export function commandsIn(body: string): string {
-  if (RUNS_STRING.test(body) || dependsOnStringSetting(body)) return body
-  const lexer = new SqlLexer(body, 'postgres')
-  let commands = ''
-  while (lexer.next() !== null) if (lexer.kind !== 'string') commands += `${lexer.text} `
-  return commands
+/** Returns the constant strings that the code runs. */
+function addFacts(code: string, facts: CodeFacts): string[] {
+  const tokens: Array<{ kind: TokenKind | null; text: string; word: string }> = []
+  for (const lexer = new SqlLexer(code, 'postgres'); lexer.next() !== null;)
+    tokens.push({
+      kind: lexer.kind,
+      text: lexer.text,
+      word: lexer.keyword || code.charAt(lexer.start),
+    })
+  const strings: string[] = []
+  let isInBlock = false
+  for (const [at, { kind, text, word }] of tokens.entries()) {
+    const [before = ';', after = ';', last = ';'] = [-1, 1, 2].map((by) => tokens[at + by]?.word)
+    if (kind === 'operator' || word === 'CAST') facts.tokens.add(word === 'CAST' ? '::' : text)
+    if (kind !== 'word' && kind !== 'name') continue
+    const begins = BEFORE_COMMAND.test(before) ? word : ''
+    if (OTHER_COMMAND.test(begins) || /[^\0-\x7f]/.test(text)) facts.onlyHandlesRows = false
+    const name = (kind === 'name' ? nameValue(text) : text).toLowerCase().slice(0, NAME_MAX)
+    facts.tokens.add(name).add(after === '(' ? `${name}(` : before === '.' ? `.${name}` : name)
+    if (before === '.' && tokens[at - 2]?.word === ')') facts.indirect.add(`${name}(`)
+    const words = `${before} ${word} ${after}`
+    const command = AFTER_COMMAND.test(after) ? begins : ''
+    isInBlock ||= word === 'BEGIN'
+    // Outside PL/pgSQL, SELECT INTO creates a table.
+    const fillsTable = word === 'INTO' && !isInBlock
+    facts.writes ||= fillsTable || WRITE_COMMAND.test(words) || OTHER_WRITE.test(command)
+    facts.mayDoAnything ||= NOT_UNDONE.test(command) || /^u&/i.test(text)
+    const isDo = word === 'DO' && /^(?:LANGUAGE|['$e])$/i.test(after)
+    if (!isDo && (word !== 'EXECUTE' || before === '.')) continue
+    const next = tokens[at + 1]
+    const sql = next?.kind === 'string' && AFTER_CONSTANT.test(last) ? stringValue(next.text) : null
+    if (sql === null) facts.mayDoAnything = true
+    else strings.push(sql)
+  }
+  return strings
 }
 
 /** Returns the names in lower case. A name that is called is also there as `name(`. */

@@ -12,7 +12,7 @@ export interface OfflineClassifier {
 }
 
 export function createOfflineClassifier(): OfflineClassifier {
-  const classifier = new StatementClassifier(() => Promise.resolve(null))
+  const classifier = new StatementClassifier()
   return {
     classify: async (sql) => (await classifier.inspect(sql)).access,
     close: () => {

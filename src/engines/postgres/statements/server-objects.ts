@@ -32,6 +32,10 @@ const STATE_VIEW = builtIn(
   'pg_catalog|public',
 )
 
+/** Statistics with a row for each object of the catalog. A lagging replica lacks new ones. */
+const LISTING_VIEW = builtIn(`
+  pg_stat_all_* pg_stat_sys_* pg_stat_user_* pg_stat_xact_* pg_statio_*`)
+
 /** The part of that state which only code for replicas, or for both roles, asks for. */
 const RECOVERY = builtIn('pg_is_in_recovery pg_last_wal_* pg_last_xact_* pg_stat_wal_receiver')
 
@@ -99,8 +103,12 @@ export function subjectOfFunction(name: string): Subject | null {
 }
 
 export function subjectOfRelation(name: string): Subject {
-  if (STATE_VIEW.test(name)) return RECOVERY.test(name) ? 'recovery' : 'state'
+  if (isOnlyState(name)) return RECOVERY.test(name) ? 'recovery' : 'state'
   return CATALOG.test(name) ? 'catalog' : 'data'
+}
+
+function isOnlyState(relation: string): boolean {
+  return STATE_VIEW.test(relation) && !LISTING_VIEW.test(relation)
 }
 
 export function isPrimaryFunction(name: string): boolean {
@@ -114,7 +122,7 @@ export function showsOnlyState(
   isPlain: (name: string) => boolean,
 ): boolean {
   return (
-    tables.every((name) => STATE_VIEW.test(name)) &&
+    tables.every(isOnlyState) &&
     functions.every(
       (name) => STATE_FUNCTION.test(name) || (isPlain(name) && !FILE_FUNCTION.test(name)),
     )

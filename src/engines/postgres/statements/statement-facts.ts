@@ -1,5 +1,11 @@
 /** Facts from a statement's parse tree, few enough to cross from the parser's thread. */
+import { customNames, customNamesIn } from '../defaults/custom-names.ts'
 import { XID_COLUMN } from './server-objects.ts'
+
+export interface SavepointStep {
+  readonly step: 'set' | 'release' | 'return'
+  readonly name: string
+}
 
 export interface StatementFacts {
   readonly statements: number
@@ -8,15 +14,14 @@ export interface StatementFacts {
   readonly isExplain: boolean
   /** Kind of transaction control, such as `TRANS_STMT_SAVEPOINT`; null for other statements. */
   readonly transactionStep: string | null
-  /** Name of the savepoint that the statement refers to. */
-  readonly savepoint: string | null
+  readonly savepoint: SavepointStep | null
   /** The statement locks rows, fills a table, or changes data in a WITH. */
   readonly writes: boolean
   /** The statement creates a temporary object. */
   readonly isTemporary: boolean
   /** The statement's setting or temporary table ends with the transaction. */
   readonly isLocal: boolean
-  /** Present if the statement has INTO, a recursive WITH, or a WITH query with a table's name. */
+  /** Present if `tables` may be wrong, as with INTO, RECURSIVE, or a WITH that hides a table. */
   readonly hidesTables?: true
   /** Present if it has a keyword such as CURRENT_TIMESTAMP (`now`), or only CURRENT_DATE. */
   readonly clock?: 'now' | 'date'
@@ -24,7 +29,9 @@ export interface StatementFacts {
   readonly asksXidAge?: true
   /** The types of its casts, `schema.name` where written so. Absent without any. */
   readonly types?: readonly string[]
-  /** Called functions, `schema.name` where written so; lower case unless quoted. */
+  /** The custom settings that it reads, as `customNames` gives them. Absent without any. */
+  readonly settings?: readonly string[]
+  /** Called functions and procedures, `schema.name` where written so; lower case unless quoted. */
   readonly functions: readonly string[]
   /**
    * Tables and views in the statement, `schema.name` where written so, without its WITH queries.
@@ -32,12 +39,19 @@ export interface StatementFacts {
   readonly tables: readonly string[]
 }
 
+const STEPS: Readonly<Record<string, SavepointStep['step']>> = {
+  TRANS_STMT_SAVEPOINT: 'set',
+  TRANS_STMT_RELEASE: 'release',
+  TRANS_STMT_ROLLBACK_TO: 'return',
+}
 const TIME_KEYWORD = /^SVFOP_(?:CURRENT_|LOCAL)TIME/
 const AGE = /^(?:pg_catalog\.)?age$/
+const CURRENT_SETTING = /^(?:pg_catalog\.)?current_setting$/
 const XID = /^(?:pg_catalog\.)?xid$/
 const CHANGES = new Set(['InsertStmt', 'UpdateStmt', 'DeleteStmt', 'MergeStmt'])
 /** A statement with more functions or tables than this counts as a write. */
 const NAMES_MAX = 1024
+const NO_NAMES: readonly string[] = []
 
 export type Tree = Readonly<Record<string, unknown>>
 
@@ -73,6 +87,7 @@ export function readFacts(parsed: unknown): StatementFacts {
   const tables = new Set<string>()
   const withNames = new Set<string>()
   const types = new Set<string>()
+  const settings = new Set(kind === 'VariableShowStmt' ? customNames(String(tree?.['name'])) : [])
   let writes = false
   let isTemporary = false
   let hidesTables = false
@@ -107,28 +122,30 @@ export function readFacts(parsed: unknown): StatementFacts {
       if (key === 'op' && TIME_KEYWORD.test(String(value))) clock = 'now'
       if (value === 'SVFOP_CURRENT_DATE') clock ??= 'date'
       if (value === 'ONCOMMIT_DROP') isLocal = true
-      if (key === 'FuncCall') functions.add(dotted((value as Tree)['funcname']))
+      if (key === 'FuncCall' || key === 'funccall')
+        functions.add(dotted((value as Tree)['funcname']))
       if (key === 'FuncCall' && isXidAge(value as Tree)) asksXidAge = true
+      for (const name of settingsReadBy(key, value as Tree)) settings.add(name)
       if (
         isRelation(value) &&
         (key === 'relation' || key === 'rel' || !isWithQuery(value, scope))
       ) {
-        tables.add(
-          value.schemaname === undefined ? value.relname : `${value.schemaname}.${value.relname}`,
-        )
+        const { schemaname, relname } = value
+        tables.add(joined(schemaname === undefined ? [relname] : [schemaname, relname]))
         if (value.relpersistence === 't') isTemporary = true
       }
       if (typeof value === 'object') open.push([value, scope])
     }
   }
-  if (functions.size > NAMES_MAX || tables.size > NAMES_MAX) writes = true
+  if (functions.size > NAMES_MAX || tables.size > NAMES_MAX) writes = hidesTables = true
   hidesTables ||= [...tables].some((name) => withNames.has(name))
+  const step = kind === 'TransactionStmt' ? STEPS[String(tree?.['kind'])] : undefined
   return {
     statements: statements.length,
     kind,
     isExplain,
     transactionStep: kind === 'TransactionStmt' ? String(tree?.['kind']) : null,
-    savepoint: typeof tree?.['savepoint_name'] === 'string' ? tree['savepoint_name'] : null,
+    savepoint: step === undefined ? null : { step, name: String(tree?.['savepoint_name']) },
     writes,
     isTemporary,
     isLocal,
@@ -136,9 +153,24 @@ export function readFacts(parsed: unknown): StatementFacts {
     ...(clock && { clock }),
     ...(asksXidAge && { asksXidAge }),
     ...(types.size > 0 && { types: [...types].slice(0, NAMES_MAX) }),
+    ...(settings.size > 0 && { settings: [...settings] }),
     functions: [...functions].slice(0, NAMES_MAX),
     tables: [...tables].slice(0, NAMES_MAX),
   }
+}
+
+function settingsReadBy(key: string, node: Tree): readonly string[] {
+  // A function may run a string as SQL, and `(name).current_setting` is a call.
+  if (key === 'A_Const') return customNamesIn(textOf(node) ?? '')
+  if (key === 'indirection') return customNamesIn(dotted(node))
+  if (key !== 'FuncCall' || !CURRENT_SETTING.test(dotted(node['funcname']))) return NO_NAMES
+  const [kind, tree = {}] = unwrap((node['args'] as readonly Tree[] | undefined)?.[0])
+  const [, constant = {}] = kind === 'TypeCast' ? unwrap(tree['arg']) : [kind, tree]
+  return customNames(textOf(constant))
+}
+
+function textOf(constant: Tree): string | undefined {
+  return (constant['sval'] as { readonly sval?: string } | undefined)?.sval
 }
 
 function isXidAge(call: Tree): boolean {
@@ -173,7 +205,22 @@ function isRelation(value: unknown): value is {
 }
 
 export function dotted(names: unknown): string {
-  return (names as readonly Tree[])
-    .map((name) => String((name['String'] as Tree | undefined)?.['sval']))
-    .join('.')
+  return joined(
+    (names as Tree[]).map((name) => String((name['String'] as Tree | undefined)?.['sval'])),
+  )
+}
+
+/** Stands for a dot within a quoted name, so that real dots only follow schemas. */
+export const INNER_DOT = '\u2024'
+
+function joined(names: readonly string[]): string {
+  return names.map((name) => name.replaceAll('.', INNER_DOT)).join('.')
+}
+
+/** Returns a name of `StatementFacts` without its schema, in lower case. */
+export function ownName(qualified: string): string {
+  return qualified
+    .slice(qualified.lastIndexOf('.') + 1)
+    .replaceAll(INNER_DOT, '.')
+    .toLowerCase()
 }

@@ -1,9 +1,10 @@
 /** Reads from a parse tree what each statement of a PostgreSQL client's text does, and where. */
+import { isKnownRead } from '../read-only/harmless-code.ts'
 import { screen, type Harmless } from '../read-only/harmless-statements.ts'
 import { onlySetsLocalConfig } from './local-config.ts'
 import { ROLE_SETTING, serverFor, showsOnlyState } from './server-objects.ts'
 import { readFacts, unwrap, type StatementFacts, type Tree } from './statement-facts.ts'
-import { hasFormOfRead, KNOWN_READS } from './statement-policy.ts'
+import { hasFormOfRead } from './statement-policy.ts'
 import type { Unreplicated } from './unreplicated.ts'
 
 export { ROLE_SETTING }
@@ -16,7 +17,7 @@ export interface StatementKind {
   /**
    * - `setting`: begins a block, sets a parameter or a savepoint, or shows only the server's own
    *   state. Repeating it does no harm.
-   * - `read`: returns data. It may still write through a view, unless the server forbids that.
+   * - `read`: returns data. `CodeCatalog.judge` decides whether the code behind it only reads.
    * - `session`: changes the session in another way, for example its cursors.
    * - `write`: changes data, or allows a read-only session to do so.
    */
@@ -67,6 +68,8 @@ export interface StatementKind {
   readonly functions: readonly string[]
   /** One of them may really write, and is not only declared as volatile. */
   readonly callsWriter?: true
+  /** See `StatementFacts.settings`. */
+  readonly settings?: readonly string[] | undefined
   /** The tables and views that a read uses. */
   readonly tables: readonly string[]
   /** The names in a statement that only reads or changes rows. Absent for any other statement. */
@@ -110,12 +113,15 @@ function kindOf(node: unknown, isWhole = false): StatementKind {
       return kindOfStep(tree)
     case 'VariableSetStmt':
       return kindOfSetting(String(tree['name']).toLowerCase(), tree['args'])
-    case 'VariableShowStmt':
+    case 'VariableShowStmt': {
+      const { settings } = readFacts({ stmts: [{ stmt: node }] })
       // A name with a dot belongs to an application or an extension, and follows the session.
       return {
         ...SETTING,
         server: String(tree['name']).includes('.') ? 'any' : 'own',
+        ...(settings && { settings }),
       }
+    }
     case 'CopyStmt':
       if (tree['is_from'] === true || 'filename' in tree) return WRITE
       return 'query' in tree
@@ -201,14 +207,13 @@ function kindOfQuery(node: unknown, facts: StatementFacts): StatementKind {
     (tables.every((name) => CATALOG_TABLE.test(name)) || ROLE_SETTING.test(JSON.stringify(node)))
   const named = serverFor(tables, functions, facts.asksXidAge)
   const server = named === 'any' && asksSetting ? 'own' : named
-  const isDataless =
-    server === 'own' &&
-    showsOnlyState(tables, functions, (name) => KNOWN_READS.has(name.replace(/^pg_catalog\./, '')))
+  const isDataless = server === 'own' && showsOnlyState(tables, functions, isKnownRead)
   return {
     ...SESSION,
     effect: isDataless ? 'setting' : 'read',
     server,
     ...(isDataless && { shows: 'state' }),
+    ...(facts.settings && { settings: facts.settings }),
     ...(facts.clock && { tie: facts.clock === 'now' ? 'now' : 'clock' }),
     functions,
     tables,

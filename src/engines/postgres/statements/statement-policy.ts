@@ -30,11 +30,6 @@ const REFUSED: Readonly<Record<string, readonly [name: string, nextStep: string]
   LoadStmt: ['LOAD', COPY],
   AlterSystemStmt: ['ALTER SYSTEM', 'Change settings of the server at the server.'],
 }
-const SAVEPOINTS: ReadonlySet<string> = new Set([
-  'TRANS_STMT_SAVEPOINT',
-  'TRANS_STMT_RELEASE',
-  'TRANS_STMT_ROLLBACK_TO',
-])
 /** Session-level advisory locks. Transaction-level ones have `xact` in their names. */
 const SESSION_LOCK = /^(?:pg_catalog\.)?pg_(?:try_)?advisory_(?:lock|unlock)/
 
@@ -52,7 +47,7 @@ export function checkStatement(facts: StatementFacts, isInTransaction: boolean):
     })
   const [name, nextStep] = REFUSED[kind] ?? []
   if (name !== undefined) throw refusal(`${name} is not allowed here`, nextStep)
-  if (transactionStep !== null && !(isInTransaction && SAVEPOINTS.has(transactionStep)))
+  if (transactionStep !== null && !(isInTransaction && facts.savepoint !== null))
     throw isInTransaction
       ? refusal(
           'a transaction is ended by its client, not by a statement',
@@ -142,62 +137,3 @@ export function mayReturnRows({ kind, isExplain }: StatementFacts): boolean {
 export function isDoneByFirstRow({ kind, writes }: StatementFacts): boolean {
   return kind !== 'SelectStmt' || writes
 }
-
-/** Functions that the catalog marks as volatile, but that change nothing that other queries see. */
-export const HARMLESS_VOLATILE: ReadonlySet<string> = new Set([
-  'random',
-  'random_normal',
-  'gen_random_uuid',
-  'uuidv4',
-  'uuidv7',
-  'clock_timestamp',
-  'timeofday',
-  'pg_sleep',
-  'pg_sleep_for',
-  'pg_sleep_until',
-  'pg_is_in_recovery',
-  'pg_last_wal_receive_lsn',
-  'pg_last_wal_replay_lsn',
-  'pg_last_xact_replay_timestamp',
-  'pg_current_wal_lsn',
-  'pg_blocking_pids',
-  'pg_database_size',
-  'pg_relation_size',
-  'pg_table_size',
-  'pg_indexes_size',
-  'pg_total_relation_size',
-  'pg_tablespace_size',
-  'pg_partition_ancestors',
-  'pg_partition_tree',
-])
-
-/** Common functions that count as reads when the catalog is unavailable. */
-export const KNOWN_READS: ReadonlySet<string> = new Set([
-  ...HARMLESS_VOLATILE,
-  'count',
-  'sum',
-  'min',
-  'max',
-  'avg',
-  'array_agg',
-  'string_agg',
-  'bool_and',
-  'bool_or',
-  'now',
-  'lower',
-  'upper',
-  'length',
-  'round',
-  'abs',
-  'substring',
-  'generate_series',
-  'row_number',
-  'rank',
-  'date_trunc',
-  'extract',
-  'to_char',
-  'version',
-  'current_setting',
-  'repeat',
-  'md5',
-])

@@ -7,12 +7,17 @@ import { CodeMap, LOCKS_ROWS, RETURNS_CURSOR, type StoredObject } from './code-m
 /** Objects with a lower OID belong to PostgreSQL itself. */
 const FIRST_USER_OID = 16_384
 const SET_CONFIG_OID = 2078
+const CURRENT_SETTING = ':funcid (?:2077|3294) '
+/** Captures the bytes of a constant first argument, after the four of its header. */
+const SETTING_NAME = `${CURRENT_SETTING}[^{]*(?:[{]CONST [^[}]*[[](?: -?[0-9]+){4} ([-0-9 ]+) ])?`
 const XID_AGE_OID = 1181
 const NAMES_MAX = 10_000
 /** Patterns in stored trees: CURRENT_TIMESTAMP and its kin, CURRENT_DATE, `'now'::text::date`. */
 const TIME_KEYWORD = 'SQLVALUEFUNCTION :op [1-8] '
 const DATE_KEYWORD = 'SQLVALUEFUNCTION :op 0 '
 const TEXT_TO_TIME = ':resulttype (1082|1083|1114|1184|1266) :resultcollid 0 :coerceformat'
+/** Keywords such as IN, LIKE and ORDER BY use these operators without their symbols. */
+const IMPLIED_OPERATOR = '^([<>]=?|=|<>|!?~|!?~~[*]?)$'
 /** A stored tree has a string constant as the list of its bytes. */
 const bytesOf = (text: string): string => Buffer.from(text).join(' ')
 
@@ -63,30 +68,55 @@ WITH stored AS (
 ), triggers AS (
   SELECT oid FROM pg_proc WHERE oid >= ${FIRST_USER_OID} AND prorettype = 'trigger'::regtype
     AND prolang = (SELECT oid FROM pg_language WHERE lanname = 'plpgsql')
+), domains AS (
+  SELECT oid, typname, typarray FROM pg_type WHERE oid IN (
+    SELECT contypid FROM ${DOMAIN_CHECKS} AND (oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS})
+      OR conbin::text LIKE '%:funcid ${SET_CONFIG_OID} %'))
+), tokens (token, func) AS (
+  SELECT CASE WHEN oprname ~ '${IMPLIED_OPERATOR}' THEN '' ELSE oprname::text END, oprcode::oid
+    FROM pg_operator WHERE oid >= ${FIRST_USER_OID}
+  UNION SELECT CASE castcontext WHEN 'e' THEN '::' ELSE '' END, castfunc FROM pg_cast WHERE oid >= ${FIRST_USER_OID}
+  UNION SELECT '.' || proname, oid FROM pg_proc WHERE oid >= ${FIRST_USER_OID} AND pronargs - pronargdefaults <= 1
+    AND (SELECT typtype FROM pg_type WHERE oid = proargtypes[0]) IN ('c', 'p')
 ), trees (kind, relation, tree) AS (
   SELECT CASE ev_type WHEN '1' THEN 'read' ELSE 'write' END, ev_class, ev_action::text
     FROM pg_rewrite WHERE oid >= ${FIRST_USER_OID}
-  UNION ALL SELECT 'read', polrelid, concat(polqual, polwithcheck) FROM pg_policy
+  UNION ALL SELECT CASE WHEN relrowsecurity AND polcmd IN ('r', '*') THEN 'read' ELSE 'write' END,
+    polrelid, polqual::text FROM pg_policy JOIN pg_class ON pg_class.oid = polrelid WHERE polqual IS NOT NULL
+  UNION ALL SELECT 'write', polrelid, polwithcheck::text FROM pg_policy WHERE polwithcheck IS NOT NULL
   UNION ALL SELECT CASE WHEN tgfoid IN (TABLE triggers) AND concat(tgqual) !~ ':funcid |COERCETODOMAIN' THEN 'fires' ELSE 'write' END,
-    tgrelid, 'funcid ' || tgfoid FROM pg_trigger WHERE NOT tgisinternal
+    tgrelid, concat('funcid ', tgfoid, ' ', tgqual) FROM pg_trigger WHERE NOT tgisinternal
   UNION ALL SELECT 'write', adrelid, adbin::text FROM pg_attrdef
     WHERE oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS}) OR adbin::text LIKE '%:funcid ${SET_CONFIG_OID} %'
   UNION ALL SELECT 'write', conrelid, conbin::text FROM pg_constraint
     WHERE oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS}) OR conbin::text LIKE '%:funcid ${SET_CONFIG_OID} %'
 ), objects (kind, name, code) AS (
   SELECT CASE WHEN oid IN (TABLE triggers) THEN 'trigger' ELSE 'function' END, proname, CASE
-    WHEN prokind = 'a' THEN (SELECT aggtransfn || '(' || aggfinalfn || '(' FROM pg_aggregate WHERE aggfnoid = oid)
-    WHEN prosrc = '' THEN pg_get_functiondef(oid) ELSE prosrc END FROM stored
+    WHEN prokind = 'a' THEN (SELECT concat_ws('( ', aggtransfn, aggfinalfn, aggcombinefn, aggmtransfn,
+      aggminvtransfn, aggmfinalfn, '') FROM pg_aggregate WHERE aggfnoid = oid)
+    WHEN prosrc = '' THEN substr(pg_get_functiondef(oid), length('CREATE ')) ELSE prosrc END FROM stored
   UNION ALL SELECT 'function', proname, pg_get_expr(proargdefaults, 0) FROM pg_proc
     WHERE oid IN (SELECT oid FROM stored) AND proargdefaults::text ~ ':funcid |SQLVALUEFUNCTION'
   UNION ALL SELECT 'function', proname, '${RETURNS_CURSOR}' FROM pg_proc
     WHERE oid >= ${FIRST_USER_OID} AND (proallargtypes || prorettype) && '{refcursor,_refcursor}'::regtype[]::oid[]
   UNION ALL SELECT DISTINCT 'volatile', proname, NULL FROM pg_proc WHERE provolatile = 'v' AND oid NOT IN (TABLE triggers)
+  UNION ALL SELECT 'unreadable', proname, NULL FROM pg_proc WHERE proname IN (SELECT proname FROM stored)
+    AND prolang NOT IN (SELECT oid FROM pg_language WHERE lanname IN ('sql', 'plpgsql'))
+    AND prokind <> 'a' AND (provolatile = 'v' OR oid IN (SELECT oid FROM stored))
+  UNION ALL SELECT 'materialized', relname, NULL FROM pg_class
+    WHERE oid IN (SELECT relation FROM trees) GROUP BY relname HAVING bool_and(relkind = 'm')
+  UNION ALL SELECT 'behind', token, quote_ident(proname) || '(' FROM tokens JOIN pg_proc ON oid = func
+    WHERE provolatile = 'v' OR oid IN (SELECT oid FROM stored)
+  UNION ALL SELECT 'behind', unnest(ARRAY['::', typname::text] || ARRAY(SELECT proname || '(' FROM pg_proc
+    WHERE oid >= ${FIRST_USER_OID} AND (proargtypes::oid[] || proallargtypes || prorettype) && ARRAY[domains.oid, typarray]
+  )), quote_ident(typname) FROM domains
   UNION ALL SELECT kind, relname, (
     SELECT string_agg(DISTINCT CASE used[1]
       WHEN 'relid' THEN (SELECT quote_ident(relname) FROM pg_class WHERE oid = used[2]::oid)
-      ELSE (SELECT quote_ident(proname) || '(' FROM pg_proc WHERE oid = used[2]::oid AND oid <> ${SET_CONFIG_OID})
-    END, ' ') FROM regexp_matches(tree, '(funcid|fnoid|relid) ([0-9]+)', 'g') AS used
+      WHEN ':resulttype' THEN (SELECT quote_ident(typname) FROM domains WHERE oid = used[2]::oid)
+      ELSE (SELECT quote_ident(proname) || '(' FROM pg_proc WHERE oid = used[2]::oid AND oid <> ${SET_CONFIG_OID}
+        AND (oid >= ${FIRST_USER_OID} OR provolatile <> 'i'))
+    END, ' ') FROM regexp_matches(tree, '(funcid|fnoid|relid|:resulttype) ([0-9]+)', 'g') AS used
   ) FROM trees JOIN pg_class ON oid = relation
   UNION ALL SELECT kind, relname, CASE WHEN tree ~ '${TIME_KEYWORD}' THEN 'now(' ELSE 'current_date' END
     FROM trees JOIN pg_class ON oid = relation WHERE tree ~ '${TIME_KEYWORD}|${DATE_KEYWORD}|${TEXT_TO_TIME}'
@@ -98,6 +128,11 @@ WITH stored AS (
     WHERE tree LIKE '%{TABLESAMPLECLAUSE %'
   UNION ALL SELECT kind, relname, 'transaction_read_only' FROM trees JOIN pg_class ON oid = relation
     WHERE tree ~ '${bytesOf('transaction_read_only')}|${bytesOf('in_hot_standby')}'
+  UNION ALL SELECT DISTINCT 'setting', relname, (
+    SELECT string_agg(chr(greatest(byte::int, 1)), '' ORDER BY place)
+      FROM unnest(string_to_array(found[1], ' ')) WITH ORDINALITY AS bytes (byte, place)
+  ) FROM trees JOIN pg_class ON oid = relation, regexp_matches(tree, '${SETTING_NAME}', 'g') AS found
+    WHERE kind = 'read' AND tree ~ '${CURRENT_SETTING}'
   UNION ALL SELECT 'read', relname, pg_get_ruledef(rule.oid)
     FROM pg_rewrite rule JOIN pg_class ON pg_class.oid = ev_class
     WHERE rule.oid >= ${FIRST_USER_OID} AND ev_action::text LIKE '%:funcid ${SET_CONFIG_OID} %'
@@ -115,6 +150,9 @@ WITH stored AS (
     FROM pg_class WHERE relkind <> 'f' AND oid IN (
     WITH RECURSIVE above (oid) AS (SELECT ftrelid FROM pg_foreign_table
       UNION SELECT inhparent FROM pg_inherits JOIN above ON above.oid = inhrelid) TABLE above)
+  UNION ALL SELECT 'primary', relname, NULL FROM pg_class WHERE relpersistence = 'p' AND oid IN (
+    WITH RECURSIVE above (oid) AS (SELECT oid FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r'
+      UNION SELECT inhparent FROM pg_inherits JOIN above ON above.oid = inhrelid) TABLE above)
   UNION ALL SELECT 'own', relname, NULL FROM pg_class
     WHERE oid >= ${FIRST_USER_OID} AND relkind IN ('r', 'p', 'm', 'f') AND relname ~* '^pg_'
   UNION ALL SELECT 'cascade', relname, (
@@ -125,9 +163,7 @@ WITH stored AS (
     SELECT confrelid FROM pg_constraint WHERE confupdtype IN ('c', 'n', 'd') OR confdeltype IN ('c', 'n', 'd'))
   UNION ALL SELECT 'operator', proname, quote_ident(proname) || '(' FROM stored WHERE oid IN (
     SELECT oprcode::oid FROM pg_operator UNION ALL SELECT castfunc FROM pg_cast)
-  UNION ALL SELECT 'operator', typname, quote_ident(typname) FROM pg_type WHERE oid IN (
-    SELECT contypid FROM ${DOMAIN_CHECKS} AND (oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS})
-      OR conbin::text LIKE '%:funcid ${SET_CONFIG_OID} %'))
+  UNION ALL SELECT 'operator', typname, quote_ident(typname) FROM domains
 )
 SELECT encode(convert_to(json_build_array(${TABLES_VERSION},
   (SELECT json_agg(json_build_array(kind, name, code)) FROM objects))::text, 'UTF8'), 'hex')`
@@ -153,6 +189,11 @@ export class StoredCode {
   /** The expression for a version that covers each way to code which leaves state in a session. */
   get stateVersion(): string {
     return this.map?.writesLeaveState === true ? TABLES_VERSION : CODE_VERSION
+  }
+
+  /** The expression for a version that changes whenever a statement's verdict could. */
+  get placingVersion(): string {
+    return this.map?.writesOutlastRollback === true ? TABLES_VERSION : FULL_VERSION
   }
 
   /** Whether the map held within that time. A new name may be that of a new object. */

@@ -3,7 +3,7 @@
  * only distributed and reference tables, and use only built-in functions and types. Everything else
  * goes to the coordinator, which alone has local tables and may change the schema.
  */
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import type { CodeQuery } from './code-catalog.ts'
 import type { StatementKind } from './statement-kinds.ts'
@@ -18,12 +18,14 @@ const OF_ONE_SERVER =
 
 export class WorkerStatements {
   readonly #query: CodeQuery
-  #known = new LruMap<{ readonly fits: boolean; readonly atMs: number }>(0)
+  #known = createCache<{ readonly fits: boolean; readonly atMs: number }>(
+    ENTRIES_MAX,
+    KEY_CHARACTERS_MAX,
+  )
 
   /** `query` runs on any member of the cluster. */
   constructor(query: CodeQuery) {
     this.#query = query
-    this.#forget()
   }
 
   /** Returns the answer of `fit` if it is known without a question, and otherwise null. */
@@ -49,7 +51,7 @@ export class WorkerStatements {
   }
 
   #forget(): void {
-    this.#known = new LruMap(ENTRIES_MAX, KEY_CHARACTERS_MAX)
+    this.#known = createCache(ENTRIES_MAX, KEY_CHARACTERS_MAX)
   }
 }
 

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { MeshError } from '../../../base/errors.ts'
 import type { ConnectionParameters } from './connection-uri.ts'
-import { decodeSettings } from '../../../base/files/text-encoding.ts'
+import { decodeSettings } from '../../../base/files/settings-text.ts'
 import { homeFolder } from './system-user.ts'
 
 /** The folder of the system's service file in Debian's libpq, unless PGSYSCONFDIR is set. */
@@ -40,8 +40,9 @@ export function readService(
 
 function readText(path: string): string {
   try {
-    return decodeSettings(readFileSync(path))
+    return decodeSettings(readFileSync(path), path, 'ERR_DATABASE_PATH')
   } catch (error) {
+    if (error instanceof MeshError) throw error
     throw new MeshError(
       'ERR_DATABASE_PATH',
       `the service file ${path} cannot be read: ${(error as Error).message}`,

@@ -29,7 +29,7 @@ export interface WatchClient extends QueryClient {
   readonly login?: WatchLogin | undefined
   connect(): Promise<unknown>
   end(): Promise<void>
-  on(event: 'error' | 'end', listener: (error?: Error) => void): unknown
+  on(event: 'error' | 'end' | 'notice', listener: (error?: Error) => void): unknown
 }
 
 /** A database that uses the connection. */
@@ -40,6 +40,8 @@ export interface Watcher {
   handleReading(reading: ServerReading, primary: PrimaryReading | null): Promise<void>
   nextPollMs(): number
   handleLost(error: unknown): void
+  /** Another process of the server has died. */
+  handleCrash?(): void
   /** The database was dropped or renamed. Another may have its name now. */
   handleMissing(): void
   /** A statement waits for the sessions of the database to end. */
@@ -52,6 +54,7 @@ export interface Watcher {
 /** The primary's position is awaited this long before the replica is asked for its own. */
 const POSITION_WAIT_MS = 100
 const NAME_CHECK_MS = 500
+const CRASH_SHUTDOWN = '57P02'
 /** Classes of SQLSTATE for a failure that passes: a conflict, scarce resources, a cancellation. */
 const PASSING = /^(?:40|53|57)/
 /** A drop, a rename and a copy lock the database, and then wait 5 s for its sessions to end. */
@@ -68,6 +71,8 @@ export class WatchConnection {
   readonly #queue: QueryQueue
   readonly #recent = new Map<string, { readonly atMs: number; readonly rows: Promise<Rows> }>()
   #entering: Promise<unknown> = Promise.resolve()
+  /** The queries that wait to enter the queue. Equal ones share an answer. */
+  readonly #outside = new Map<string, Promise<Rows>>()
   #polling: Promise<void> | null = null
   #nameDueMs = 0
   #timer: NodeJS.Timeout | null = null
@@ -86,6 +91,10 @@ export class WatchConnection {
     // Notice a closed connection at once, not at the next poll.
     client.on('error', (error) => this.lose(error))
     client.on('end', () => this.lose())
+    client.on('notice', (notice) => {
+      if (codeOf(notice) === CRASH_SHUTDOWN)
+        for (const watcher of this.#watchers) watcher.handleCrash?.()
+    })
   }
 
   get login(): WatchLogin | undefined {
@@ -227,7 +236,14 @@ export class WatchConnection {
    */
   ask(text: string, values: readonly unknown[]): Promise<Rows> {
     if (values.length === 0) return this.#queue.ask(text, values)
-    const answer = this.#entering.then(() => this.#queue.ask(text, values))
+    const key = JSON.stringify([text, values])
+    const waiting = this.#outside.get(key)
+    if (waiting !== undefined) return waiting
+    const answer = this.#entering.then(() => {
+      this.#outside.delete(key)
+      return this.#queue.ask(text, values)
+    })
+    this.#outside.set(key, answer)
     this.#entering = answer.catch(() => undefined)
     return answer
   }

@@ -3,7 +3,7 @@
  * what only a login can: that its database exists, admits the node, and is on this very server. It
  * then gives up its connection for the group's.
  */
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import type { ConnectionTarget } from '../connections/connection-target.ts'
 import { codeOf } from '../error-fields.ts'
@@ -69,7 +69,7 @@ export class WatchGroup {
 }
 
 export class WatchGroups {
-  readonly #groups = new LruMap<WatchGroup>(GROUPS_MAX)
+  readonly #groups = createCache<WatchGroup>(GROUPS_MAX)
 
   of({ parameters: { dbname: _, ...parameters } }: ConnectionTarget): WatchGroup {
     const key = JSON.stringify(Object.entries(parameters).sort())

@@ -39,11 +39,14 @@ function logOf(given: object): Log {
   }
 }
 
-/** When memory runs out, Linux ends an engine before anything else of the node. */
+/**
+ * When memory runs out, Linux ends an engine before anything else of the node. Only the highest
+ * score ensures that: Kubernetes gives a container with a small memory request up to 999.
+ */
 function offerToOutOfMemoryKiller(log: Log): void {
   if (process.platform !== 'linux') return
   try {
-    writeFileSync('/proc/self/oom_score_adj', '800')
+    writeFileSync('/proc/self/oom_score_adj', '1000')
   } catch (error) {
     log.debug({ error: String(error) }, 'could not raise the out-of-memory score of the engine')
   }

@@ -65,7 +65,7 @@ export function glanceReader(sources: GlanceSources): () => Glance | null {
   }
 }
 
-function processUs(): number {
+export function processUs(): number {
   const { user, system } = process.cpuUsage()
   return user + system
 }

@@ -1,6 +1,6 @@
 /**
- * Reads the memory of this host. systeminformation does so on Linux. On other systems it would
- * start shells for each reading.
+ * Reads the memory of this host. systeminformation does not serve here: on Linux it takes
+ * `MemAvailable: 0` for a missing line, and on other systems it starts shells for each reading.
  */
 import { freemem, totalmem } from 'node:os'
 import { join } from 'node:path'
@@ -9,14 +9,9 @@ import { type Log, silentLog } from '../../../base/log.ts'
 import { readPseudoFile } from '../../../base/process/pseudo-file.ts'
 import { residentBytes } from '../../../base/process/resident-memory.ts'
 import { readMacUsedBytes, type RunTool, runTool } from './macos.ts'
-import { systemInformation } from './system-information.ts'
 
 /** Minimum time between two runs of `vm_stat`. */
 const MAC_READING_MS = 10_000
-/** Maximum age of a reading on Linux. */
-const LINUX_READING_MS = 5_000
-/** Change of the free memory, as a share of all memory, that makes a reading on Linux stale. */
-const LINUX_CHANGE_SHARE = 0.005
 
 export interface HostMemory {
   readonly totalBytes: number
@@ -40,12 +35,7 @@ export function hostMemoryReader({
   run = runTool,
   nowMs = () => performance.now(),
   log = silentLog,
-}: HostMemorySources = {}): () => HostMemory | Promise<HostMemory> {
-  const meminfo = platform === 'linux' ? readPseudoFile(join(procRoot, 'meminfo')) : null
-  // Use systeminformation only if /proc/meminfo is readable. Otherwise it would count the file
-  // cache as used memory.
-  if (/^MemTotal:\s+[1-9].*^Mem(Free|Available):\s+\d/ms.test(meminfo ?? ''))
-    return linuxReader(nowMs)
+}: HostMemorySources = {}): () => HostMemory {
   let macUsedBytes: number | null = null
   let macReadAtMs = -Infinity
   let hasReported = false
@@ -64,6 +54,8 @@ export function hostMemoryReader({
     if (macUsedBytes === null) reportHidden()
   }
   return () => {
+    const ofLinux = platform === 'linux' ? readLinuxMemory(procRoot) : null
+    if (ofLinux !== null) return ofLinux
     const totalBytes = totalmem()
     // Only Windows counts its file cache as free. Elsewhere `freemem()` is near 0 on a warm host.
     if (platform === 'win32') return { totalBytes, availableBytes: freemem() }
@@ -74,42 +66,28 @@ export function hostMemoryReader({
   }
 }
 
-/**
- * Returns a function that reads memory usage on Linux. systeminformation reads on the thread pool,
- * which a busy program may fill. So only the first call waits for the result. Later calls return
- * the previous reading at once, so that they do not delay the report of CPU usage.
- *
- * A reading opens five files and costs over 1 ms of CPU. So a new one starts only when the last is
- * old, or when the much cheaper `freemem()` shows a change.
- */
-function linuxReader(nowMs: () => number): () => HostMemory | Promise<HostMemory> {
-  const { mem } = systemInformation('linux/mem')
-  let last: HostMemory | null = null
-  let reading: Promise<HostMemory> | null = null
-  let started = { atMs: -Infinity, freeBytes: 0 }
-  let hasSeenCache = false
-  const read = async (): Promise<HostMemory> => {
-    const { total, available, buffcache } = await mem()
-    reading = null
-    // `mem` never rejects. If it cannot open the file, it counts the file cache as used memory and
-    // reports no cache. Some sandboxes never report any.
-    if (last === null || buffcache > 0 || !hasSeenCache)
-      last = { totalBytes: total, availableBytes: available }
-    hasSeenCache ||= buffcache > 0
-    return last
+/** Returns null if the system hides its memory. @throws Error without free file descriptors */
+function readLinuxMemory(procRoot: string): HostMemory | null {
+  const meminfo = readPseudoFile(join(procRoot, 'meminfo')) ?? ''
+  const bytesOf = (name: string): number | null => {
+    const kb = new RegExp(`^${name}: +(\\d+)`, 'm').exec(meminfo)?.[1]
+    return kb === undefined ? null : Number(kb) * 1024
   }
-  return () => {
-    const now = { atMs: nowMs(), freeBytes: freemem() }
-    if (
-      last !== null &&
-      now.atMs - started.atMs < LINUX_READING_MS &&
-      Math.abs(now.freeBytes - started.freeBytes) < LINUX_CHANGE_SHARE * last.totalBytes
-    )
-      return last
-    if (reading === null) {
-      started = now
-      reading = read()
-    }
-    return last ?? reading
+  const totalBytes = bytesOf('MemTotal') ?? 0
+  // Some sandboxes lack MemAvailable. The kernel cannot drop the shared memory in `Cached`.
+  const estimate = (): number | null => {
+    const [free, shared] = [bytesOf('MemFree'), bytesOf('Shmem') ?? 0]
+    const caches = ['Buffers', 'Cached', 'SReclaimable'].map((name) => bytesOf(name) ?? 0)
+    return free === null ? null : free + Math.max(0, caches.reduce((a, b) => a + b) - shared)
   }
+  const bytes = bytesOf('MemAvailable') ?? estimate()
+  if (totalBytes === 0 || bytes === null) return null
+  return { totalBytes, availableBytes: Math.min(totalBytes, bytes + zfsCacheBytes(procRoot)) }
+}
+
+/** ZFS gives up its cache down to a minimum, but Linux does not count it as available. */
+function zfsCacheBytes(procRoot: string): number {
+  const stats = readPseudoFile(join(procRoot, 'spl/kstat/zfs/arcstats')) ?? ''
+  const bytesOf = (line: RegExp): number => Number(line.exec(stats)?.[1] ?? 0)
+  return Math.max(0, bytesOf(/^size +\d+ +(\d+)/m) - bytesOf(/^c_min +\d+ +(\d+)/m))
 }

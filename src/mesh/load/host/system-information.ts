@@ -4,7 +4,6 @@ import type * as SystemInformation from 'systeminformation'
 
 interface Modules {
   readonly 'cpu-current-load': Pick<typeof SystemInformation, 'currentLoad'>
-  readonly 'linux/mem': Pick<typeof SystemInformation, 'mem'>
 }
 
 export function systemInformation<Name extends keyof Modules>(name: Name): Modules[Name] {

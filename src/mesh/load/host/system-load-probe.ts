@@ -10,7 +10,7 @@ import type { LoadReading } from '../core/types.ts'
 import { type TimerDelays, watchTimerDelays } from '../../../base/time/system-clock.ts'
 import { readCgroup, type CgroupReading } from '../../../base/process/cgroup.ts'
 import { allowedCpus, grantedCores } from '../../../base/process/granted.ts'
-import { glanceReader } from './glances.ts'
+import { glanceReader, processUs } from './glances.ts'
 import { busyPercent, cpuPercentReader, readHostCpu, type CpuTicks } from './host-cpu.ts'
 import { type HostMemory, hostMemoryReader } from './host-memory.ts'
 
@@ -62,7 +62,7 @@ export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProb
     hostCpu = () => readHostCpu('/proc', (cpuNumbers = allowedCpus())),
     cgroup = () => readCgroup(),
     hostMemory = hostMemoryReader({ log }),
-    processCpuUs = readProcessCpuUs,
+    processCpuUs = processUs,
     nowMs = () => performance.now(),
     delays = watchTimerDelays(),
   } = sources
@@ -151,9 +151,4 @@ function quotaPercents(before: CgroupReading, after: CgroupReading, elapsedUs: n
       ? []
       : [Math.max(0, (100 * (usedUs - earlier.usedUs)) / (cores * elapsedUs))]
   })
-}
-
-function readProcessCpuUs(): number {
-  const { user, system } = process.cpuUsage()
-  return user + system
 }

@@ -8,12 +8,14 @@ import type { PlaneDeps } from '../../../base/plane.ts'
 import type { Listeners } from '../../../base/listeners.ts'
 import type { MemberListener } from '../driver.ts'
 import { KeyringService } from '../keys/keyring.ts'
+import { OldPeers } from './old-peers.ts'
 import type { AccessOptions } from './options.ts'
 import { PeerAccess, allowedMembers } from './peer-access.ts'
 import { PeerPermissions } from './peer-permissions.ts'
 
 export interface AccessControl {
   readonly access: PeerAccess
+  readonly oldPeers: OldPeers
   readonly permissions: PeerPermissions
   readonly keyring: KeyringService
 }
@@ -39,8 +41,15 @@ export async function openAccess(deps: AccessDeps, closers: Closers): Promise<Ac
     nameOf,
     selfName: () => nameOf(mesh.peerId),
   })
-  const access = await PeerAccess.open({
+  const oldPeers = new OldPeers({
+    incarnationOf: (peerId) => members.member(peerId)?.signed.record.incarnation,
+    handleChange: () => access.apply(),
+    clock,
+    log,
+  })
+  const access: PeerAccess = await PeerAccess.open({
     ...shared,
+    oldPeers,
     permissions,
     self: mesh.peerId,
     options: { allow: options.allowPeers, deny: options.denyPeers },
@@ -59,5 +68,5 @@ export async function openAccess(deps: AccessDeps, closers: Closers): Promise<Ac
     members: () => others().filter(({ peerId }) => access.isAllowed(peerId)),
     mayChange: (peerId) => permissions.allows('keys', [peerId]),
   })
-  return { access, permissions, keyring: closers.keep('keyring', keyring) }
+  return { access, oldPeers, permissions, keyring: closers.keep('keyring', keyring) }
 }

@@ -10,6 +10,7 @@ import type { Member } from '../core/types.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Datagrams } from '../../transport/datagrams.ts'
 import type { Log } from '../../../base/log.ts'
+import type { OldPeers } from './old-peers.ts'
 import type { PeersView } from './views.ts'
 import type { PeerPermissions } from './peer-permissions.ts'
 import { isExpected } from '../core/members/member-table.ts'
@@ -22,6 +23,7 @@ interface PeerAccessDeps {
   readonly mesh: Pick<Mesh, 'setAllowed'>
   readonly datagrams: Pick<Datagrams, 'setAllowed'>
   readonly permissions: Pick<PeerPermissions, 'view'>
+  readonly oldPeers: Pick<OldPeers, 'isRefused'>
   readonly nameOf: (peerId: string) => string
   /** Members other than this node that have not left. */
   readonly members: () => ReadonlyArray<{ readonly peerId: string; readonly isUp: boolean }>
@@ -46,7 +48,7 @@ export class PeerAccess {
   /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
   static async open(deps: PeerAccessDeps): Promise<PeerAccess> {
     const access = new PeerAccess(deps, await loadPeerLists(deps.folderPath))
-    access.#apply()
+    access.apply()
     return access
   }
 
@@ -55,7 +57,8 @@ export class PeerAccess {
     this.#lists = lists
   }
 
-  readonly isAllowed = (peerId: string): boolean => this.#isAllowedBy(this.#lists, peerId)
+  readonly isAllowed = (peerId: string): boolean =>
+    this.#isAllowedBy(this.#lists, peerId) && !this.#deps.oldPeers.isRefused(peerId)
 
   list(): PeersView {
     const { options, nameOf, members, permissions } = this.#deps
@@ -92,7 +95,7 @@ export class PeerAccess {
     await savePeerLists(folderPath, next)
     const before = members().filter(({ peerId }) => this.isAllowed(peerId))
     this.#lists = next
-    this.#apply()
+    this.apply()
     for (const { peerId } of before) if (!this.isAllowed(peerId)) onDenied(peerId)
     const { list, peerIds, remove } = change
     log.info(
@@ -143,7 +146,8 @@ export class PeerAccess {
     return !isOn('deny') && (options.allow.length + lists.allow.length === 0 || isOn('allow'))
   }
 
-  #apply(): void {
+  /** Closes the connections to the peers that are not allowed now. */
+  apply(): void {
     this.#deps.mesh.setAllowed(this.isAllowed)
     this.#deps.datagrams.setAllowed(this.isAllowed)
   }

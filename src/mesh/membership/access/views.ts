@@ -12,8 +12,8 @@ export interface PeersView {
   readonly isExclusive: boolean
   /** Members that this node refuses. */
   readonly refused: readonly PeerVerdictView[]
-  /** Permissions of admitted peers. Absent at a node of version 0.2, which permits everything. */
-  readonly permissions?: ReadonlyArray<{
+  /** Permissions of admitted peers. */
+  readonly permissions: ReadonlyArray<{
     readonly action: PeerAction | 'messages'
     /** Type of the messages that the rule covers; absent for a rule for all types. */
     readonly type?: string

@@ -1,7 +1,7 @@
 /**
  * Corrects the first address of a node that listens on every address. At its start the node can
  * only guess which one other hosts reach; the route to the first member on another host shows it.
- * Invitations, `rdb members` and nodes of earlier builds use that address.
+ * Invitations and `rdb members` use that address.
  */
 import { background } from '../../../base/background.ts'
 import type { HostPort } from '../../../base/options/values.ts'

@@ -14,7 +14,7 @@ export interface DatabaseOffer {
   /** `primary`: the copy takes writes. */
   readonly role: 'primary' | 'replica'
   readonly engine: string
-  /** Absent where no server fails over by itself, and in records of version 0.2. */
+  /** Absent where no server fails over by itself. */
   readonly server?: CopyServer
   /** Present if PostgreSQL clients log in to the copy's server as their own roles. */
   readonly hasServerRoles?: true
@@ -59,14 +59,13 @@ export interface MemberRecord {
   readonly capacity: number
   readonly databases: readonly DatabaseOffer[]
   readonly softwareVersion: string
-  /** The commit that the software was built from. Absent if unknown, as in version 0.2. */
+  /** The commit that the software was built from. Absent if unknown. */
   readonly softwareBuild?: string
   readonly wireVersion: number
   /**
    * Unix milliseconds since when this identity has held its name, across restarts; see names.ts.
    */
   readonly nameSinceMs: number
-  /** Empty in records of version 0.2. */
   readonly labels: Labels
   /** Hashes of the receivers that the node posts alerts to; absent without any. */
   readonly alertReceivers?: readonly number[]
@@ -83,10 +82,10 @@ export interface MemberRecord {
   readonly listsServers?: boolean
   /**
    * The node's coordination backend: the first 8 digits of its coordination group, or `etcd`.
-   * Absent without either, and in records of version 0.2.
+   * Absent without either.
    */
   readonly coordination?: string
-  /** Absent if the member states none, as in records of version 0.2. */
+  /** Absent if the member states none. */
   readonly prices?: Prices | undefined
 }
 

@@ -37,7 +37,6 @@ export async function writeJoined(
   folderPath: string,
   { invitation, route }: Joined,
 ): Promise<void> {
-  // Older versions need a text as the invitation.
   await writeJsonFile(join(folderPath, fileName), { invitation: invitation ?? '', ...route })
 }
 

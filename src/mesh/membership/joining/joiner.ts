@@ -39,7 +39,8 @@ export class Joiner {
   /**
    * Joins the mesh of an address or invitation. The node remembers the address until it stops, and
    * the members across restarts.
-   * @throws MeshError ERR_OPTION_INVALID, ERR_INVITATION, ERR_CLUSTER_KEY, ERR_PEER_UNREACHABLE
+   * @throws MeshError ERR_OPTION_INVALID, ERR_INVITATION, ERR_CLUSTER_KEY, ERR_PEER_UNREACHABLE,
+   * ERR_PEER_VERSION
    */
   async join(to: string): Promise<JoinView> {
     const { mesh, sync, seeds, nameOf, aliveCount } = this.#deps

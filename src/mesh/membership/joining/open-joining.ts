@@ -6,7 +6,6 @@ import type { Datagrams } from '../../transport/datagrams.ts'
 import type { TransportOptions } from '../../transport/options.ts'
 import type { Closers } from '../../../base/closers.ts'
 import type { PlaneDeps } from '../../../base/plane.ts'
-import type { MembershipDriver } from '../driver.ts'
 import type { KeyringService } from '../keys/keyring.ts'
 import type { PeerAccess } from '../access/peer-access.ts'
 import type { Seeds } from './seeds.ts'
@@ -24,7 +23,8 @@ interface JoiningDeps extends PlaneDeps {
   readonly members: Membership
   readonly access: PeerAccess
   readonly keys: KeyringService
-  readonly driver: MembershipDriver
+  /** @throws MeshError ERR_PEER_VERSION */
+  readonly sync: (peerId: string) => Promise<boolean>
   readonly seeds: Seeds
   readonly nameOf: (peerId: string) => string
 }
@@ -39,7 +39,7 @@ export interface Joining {
 
 export function openJoining(deps: JoiningDeps, closers: Closers): Joining {
   const { options, dataDir, identity, clock, log } = deps
-  const { mesh, datagrams, members, access, keys, driver, seeds, nameOf } = deps
+  const { mesh, datagrams, members, access, keys, sync, seeds, nameOf } = deps
   const { cluster, insecure } = options
   const invitations = new InvitationService({
     mesh,
@@ -57,7 +57,7 @@ export function openJoining(deps: JoiningDeps, closers: Closers): Joining {
     mesh,
     keyring: keys,
     seeds,
-    sync: (peerId) => driver.sync(peerId),
+    sync,
     get ownHost() {
       return datagrams.local.host
     },

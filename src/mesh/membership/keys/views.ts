@@ -4,10 +4,10 @@ export interface KeysView {
   /** Keys of this node, the one in use first. */
   readonly fingerprints: readonly string[]
   readonly removed: readonly string[]
-  /** Held keys that were in use before, and are yet to be removed. Absent before version 0.9. */
-  readonly retired?: readonly string[]
+  /** Held keys that were in use before, and are yet to be removed. */
+  readonly retired: readonly string[]
   /** Held keys that were never in use. Of a key in neither list, the node does not know. */
-  readonly unused?: readonly string[]
+  readonly unused: readonly string[]
   /** The other members; empty when they were not asked. */
   readonly members: readonly KeysMemberView[]
 }

@@ -41,6 +41,8 @@ export interface PartitionDriverDeps {
   readonly members: () => readonly Expected[]
   /** Absent: this node counts for the majority. */
   readonly isSelfCounted?: () => boolean
+  /** Absent: every member counts for the majority. */
+  readonly counts?: (record: MemberRecord) => boolean
   readonly clock: Clock
   readonly log: Log
   readonly publish: (event: PartitionEventView | QuorumEventView) => void
@@ -131,6 +133,11 @@ export class PartitionDriver {
     const { id, sinceMs, reachable, away, lost } = open
     const sinceWallMs = wallOf(this.#deps.clock, sinceMs)
     return { partition: partitionName(id), sinceWallMs, reachable, away, lost }
+  }
+
+  /** Whether a member counts for the majority. */
+  counts(record: MemberRecord): boolean {
+    return this.#deps.counts?.(record) ?? true
   }
 
   quorumStatus(): QuorumStatusView {

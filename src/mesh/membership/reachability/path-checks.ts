@@ -20,7 +20,7 @@ export interface PathCheckView {
   readonly name: string
   /** The findings of this node about the member. */
   readonly outbound: PathCheck
-  /** The findings of the member about this node; null if it is silent or older than 0.5. */
+  /** The findings of the member about this node; null if it is silent. */
   readonly inbound: PathCheck | null
 }
 

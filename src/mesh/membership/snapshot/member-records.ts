@@ -1,7 +1,7 @@
 /**
  * `member-records.json`: the signed records of the members that this node expects, and of removed
  * ones. With it a member that never returns stays listed over restarts, and a removed one stays
- * away. It is separate from `members.json`, whose size earlier versions limit.
+ * away.
  */
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'

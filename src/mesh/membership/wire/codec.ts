@@ -16,7 +16,7 @@ import {
   type Update,
 } from '../core/types.ts'
 import * as wire from './generated/membership.ts'
-import { COORDINATE_FIELD_BYTES, coordinateFromWire, coordinateToWire } from './coordinate.ts'
+import { coordinateFromWire, coordinateToWire } from './coordinate.ts'
 import { contain, count, type DecodedFromOthers, isCount, refuse } from './decoding.ts'
 import { loadDigestFromWire, loadDigestToWire } from '../../load/wire/load.ts'
 import { peerIdOfPublicKey, publicKeyOfPeerId } from './peer-id.ts'
@@ -153,55 +153,6 @@ export function decodeAnnouncement(
   if (!isCount(atWallMs)) return refuse('the time of sending is out of range')
   const value = { updates: updates.value, atWallMs, ...(recipients === 0 ? {} : { recipients }) }
   return { ...updates, value }
-}
-
-/** The exact number of bytes that an update adds to a packet or an announcement. */
-export function updateBytes(update: Update): number {
-  switch (update.kind) {
-    case 'record':
-      return fieldBytes(2 + fieldBytes(update.signed.envelope.length))
-    case 'left':
-      return fieldBytes(2 + fieldBytes(update.leave.envelope.length))
-    case 'removed':
-      return fieldBytes(2 + 2 * fieldBytes(32) + numberBytes(update.incarnation))
-    case 'suspect':
-      return fieldBytes(4 + 2 * fieldBytes(32) + numberBytes(update.incarnation))
-    case 'failed':
-      return fieldBytes(
-        4 +
-          (3 + Math.min(CONFIRMERS_REPORTED_MAX, update.confirmedBy.length)) * fieldBytes(32) +
-          numberBytes(update.incarnation) +
-          numberBytes(millis(update.probeMs)) +
-          numberBytes(millis(update.suspicionMs)),
-      )
-  }
-}
-
-/** Size of a number field. proto3 leaves out a zero. */
-function numberBytes(value: number): number {
-  return value === 0 ? 0 : 1 + varintBytes(value)
-}
-
-export function reportBytes(report: Report): number {
-  return fieldBytes(fieldBytes(32) + numberBytes(report.incarnation) + 4)
-}
-
-/**
- * The largest size of a packet without updates and reports: a ping-request with the largest
- * sequence, the largest load digest and a coordinate.
- */
-export const packetOverheadBytesMax =
-  fieldBytes(2 + 9 + fieldBytes(32)) + fieldBytes(3 + 3 + 6 + 2 + 2 + 9) + COORDINATE_FIELD_BYTES
-
-/** Size of a length-delimited field with a tag of one byte, as all have here. */
-function fieldBytes(contentBytes: number): number {
-  return 1 + varintBytes(contentBytes) + contentBytes
-}
-
-function varintBytes(value: number): number {
-  let bytes = 1
-  for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) bytes++
-  return bytes
 }
 
 const noBytes = new Uint8Array(0)

@@ -1,6 +1,6 @@
 /**
  * The server behind a copy in a member record. Fields that follow from the rest of the record are
- * left out, so that a mesh with many databases of one server still fits the records of version 0.2.
+ * left out, so that the record stays small with many databases of one server.
  */
 import type { CopyServer, PrimaryInUse, ServerReport } from '../core/types.ts'
 import { labelForm } from '../../../base/name-forms.ts'

@@ -5,13 +5,13 @@
  */
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 
 export const publicKeyBytes = 32
 
 const cacheEntriesMax = 8192
-const keys = new LruMap<Uint8Array>(cacheEntriesMax)
-const peerIds = new LruMap<string>(cacheEntriesMax)
+const keys = createCache<Uint8Array>(cacheEntriesMax)
+const peerIds = createCache<string>(cacheEntriesMax)
 
 /** @throws RangeError when the PeerId does not name an Ed25519 key */
 export function publicKeyOfPeerId(peerId: string): Uint8Array {

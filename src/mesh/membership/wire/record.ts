@@ -29,12 +29,12 @@ import { peerIdOfPublicKey, publicKeyBytes, publicKeyOfPeerId } from './peer-id.
  */
 export const recordBounds = {
   recordBytesMax: 32 << 10,
-  /** Largest record that members of version 0.2 accept. Some 250 databases with short names fit. */
-  firstBytesMax: 8 << 10,
+  /** A larger record has its servers compressed. Some 250 databases with short names fit. */
+  plainBytesMax: 8 << 10,
   multiaddrsMax: 8,
   multiaddrCharactersMax: 256,
   databasesMax: 256,
-  /** Databases in the field that members of version 0.2 read. */
+  /** Databases in the first of the record's two lists. */
   firstDatabases: 64,
   alertReceiversMax: 16,
   promotionsMax: 64,
@@ -143,44 +143,34 @@ export function databasesFault(names: readonly string[]): string | null {
 export function encodeRecord(record: MemberRecord): Uint8Array {
   const fault = findFault(record)
   if (fault !== null) throw new RangeError(`a record that no member would accept: ${fault}`)
-  // So that members of version 0.2 accept the record, it compresses servers, the last ones first.
-  let bytes = encodeWithServers(record, record.databases.length)
-  for (let count = record.databases.length >> 1; bytes.length > recordBounds.firstBytesMax;) {
-    bytes = encodeWithServers(record, count)
-    if (count === 0) break
-    count >>= 1
-  }
-  if (bytes.length > recordBounds.firstBytesMax) {
-    const bare = encodeWithServers(record, 0, false)
-    if (bare.length <= recordBounds.firstBytesMax || bytes.length > recordBounds.recordBytesMax)
-      bytes = bare
-  }
+  let bytes = encodeWithServers(record, 'plain')
+  if (bytes.length > recordBounds.plainBytesMax) bytes = encodeWithServers(record, 'packed')
+  if (bytes.length > recordBounds.recordBytesMax) bytes = encodeWithServers(record, 'none')
   if (bytes.length > recordBounds.recordBytesMax)
     throw new RangeError('a record that no member would accept: it is longer than 32 KiB')
   return bytes
 }
 
-function encodeWithServers(record: MemberRecord, serversMax: number, packsRest = true): Uint8Array {
+function encodeWithServers(record: MemberRecord, servers: 'plain' | 'packed' | 'none'): Uint8Array {
   const { peerId, prices, ...fields } = record
   const { perGb = null, perGbTo = [], perSecond = null } = prices ?? {}
   const databases = record.databases.map(
-    ({ name, role, engine, server, hasServerRoles, hasStrongReads }, index) => ({
+    ({ name, role, engine, server, hasServerRoles, hasStrongReads }) => ({
       name,
       primary: role === 'primary',
       engine,
       ...(hasServerRoles && { serverRoles: true }),
       ...(hasStrongReads && { strongReads: true }),
-      ...(server === undefined || index >= serversMax
-        ? {}
-        : { server: copyServerToWire(server, record) }),
+      ...(server && servers === 'plain' && { server: copyServerToWire(server, record) }),
     }),
   )
-  const rest = record.databases.map(({ server }, index) =>
-    packsRest && index >= serversMax ? server && copyServerToWire(server, record) : undefined,
-  )
+  const packed =
+    servers === 'packed'
+      ? record.databases.map(({ server }) => server && copyServerToWire(server, record))
+      : []
   return wire.MemberRecord.encode({
     ...fields,
-    ...(rest.some(Boolean) && { packedServers: packServers(rest) }),
+    ...(packed.some(Boolean) && { packedServers: packServers(packed) }),
     publicKey: toWire(publicKeyOfPeerId(peerId)),
     tcpMultiaddrs: [...record.tcpMultiaddrs],
     datagramPublicKey: toWire(record.datagramPublicKey),

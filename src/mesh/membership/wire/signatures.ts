@@ -22,7 +22,7 @@ import {
   recordBounds,
   toWire,
 } from './record.ts'
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { type Cache, createCache } from '../../../base/core/cache.ts'
 
 const recordLabel = Buffer.from('reedbase-member-record-v1')
 const leaveLabel = Buffer.from('reedbase-member-leave-v1')
@@ -108,14 +108,14 @@ export function createRecordVerifier(options: RecordVerifierOptions = {}): Recor
 }
 
 class CachingVerifier implements RecordVerifier {
-  readonly #records: LruMap<SignedRecord>
-  readonly #leaves: LruMap<SignedLeave>
+  readonly #records: Cache<SignedRecord>
+  readonly #leaves: Cache<SignedLeave>
   checked = 0
 
   constructor({ entriesMax = 8192, bytesMax = 16 << 20 }: RecordVerifierOptions) {
     // A key is its envelope, one character for each byte.
-    this.#records = new LruMap(entriesMax, bytesMax)
-    this.#leaves = new LruMap(entriesMax, bytesMax)
+    this.#records = createCache(entriesMax, bytesMax)
+    this.#leaves = createCache(entriesMax, bytesMax)
   }
 
   verifyRecord(envelope: Uint8Array): SignedRecord | null {
@@ -133,8 +133,8 @@ class CachingVerifier implements RecordVerifier {
   }
 
   /** Caches valid envelopes only, so that forgeries cannot evict them. */
-  #verify<Content extends { readonly peerId: string }, Signed>(
-    cache: LruMap<Signed>,
+  #verify<Content extends { readonly peerId: string }, Signed extends object>(
+    cache: Cache<Signed>,
     envelope: Uint8Array,
     label: Uint8Array,
     decode: (payload: Uint8Array) => Decoded<Content>,

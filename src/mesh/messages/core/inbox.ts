@@ -6,7 +6,7 @@
  * sequence that arrived tells which messages are repetitions, for as long as the sender's process
  * runs.
  */
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { RecentMap } from '../../../base/core/recent-map.ts'
 import { Chain } from './chain.ts'
 import {
@@ -82,7 +82,7 @@ export interface PeerConfirmation {
 
 export class Inbox {
   readonly counters = { handled: 0, failed: 0, duplicates: 0, withdrawn: 0, overload: 0 }
-  readonly #senders = new LruMap<Sender>(SENDERS_MAX)
+  readonly #senders = createCache<Sender>(SENDERS_MAX)
   readonly #unconfirmed = new Set<IncomingQueue>()
   readonly #run: number
   #waitingBytes = 0

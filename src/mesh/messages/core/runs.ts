@@ -3,7 +3,7 @@
  * and does not know the requests that an earlier one was working on. Frames of an earlier process
  * can still arrive after the first one of its successor, on another stream.
  */
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { SENDERS_MAX } from './options.ts'
 
 /** Maximum earlier processes of a peer that are recognised. */
@@ -15,7 +15,7 @@ interface Runs {
 }
 
 export class PeerRuns {
-  readonly #peers = new LruMap<Runs>(SENDERS_MAX)
+  readonly #peers = createCache<Runs>(SENDERS_MAX)
 
   /** Classifies a frame by its process. `restarted` is the first frame of a new process. */
   handleFrame(peerId: string, run: number): 'first' | 'current' | 'restarted' | 'ended' {

@@ -100,8 +100,6 @@ export type Outcome =
   | { readonly kind: 'expired' }
   /** The peer's process ended, or the peer left. */
   | { readonly kind: 'lost' }
-  /** The peer runs a version without messages. */
-  | { readonly kind: 'unsupported' }
   /** This node is stopping. */
   | { readonly kind: 'stopped' }
 

@@ -1,7 +1,7 @@
 /**
  * Encodes and decodes the frames of messages between nodes. Handwritten code handles the frequent
- * `Message`, in a third of the time of the generated codec, which handles the rest. Decoders never
- * throw: they return null for frames that the protocol does not allow.
+ * `Message`, and the slower generated codec handles the rest. Decoders never throw: they return
+ * null for frames that the protocol does not allow.
  */
 import {
   type Confirmation,

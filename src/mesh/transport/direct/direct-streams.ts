@@ -10,6 +10,7 @@
  * goodbye, a removed key) also ends the stream. When a direct stream cannot be opened, the caller
  * uses a libp2p stream.
  */
+import type { HostPort } from '../../../base/options/values.ts'
 import type { Connection } from '@libp2p/interface'
 import type { Socket } from 'node:net'
 import { anySignal } from '../../../base/any-signal.ts'
@@ -37,11 +38,6 @@ export const TICKETS_PER_CONNECTION_MAX = 32
 export const DIRECT_RETRY_MS = 60_000
 /** Time for one dial, so that a firewall that drops packets delays a query only once. */
 export const DIRECT_DIAL_TIMEOUT_MS = 1_000
-
-export interface HostPort {
-  readonly host: string
-  readonly port: number
-}
 
 export interface DirectStreamsDeps {
   readonly clock: Clock

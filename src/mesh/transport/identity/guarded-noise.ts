@@ -3,8 +3,8 @@
  *
  * Each node names its run in Noise's list of WebTransport certificates. That list is the only free
  * field of the handshake, and other libp2p programs ignore it on TCP. If both sides have named a
- * run, each then sends one message: an empty one to accept, or a claim to refuse. Clients and nodes
- * before 0.9 name no run, so their handshake is plain Noise.
+ * run, each then sends one message: an empty one to accept, or a claim to refuse. Clients name no
+ * run, so their handshake is plain Noise.
  */
 import { noise, type NoiseExtensions } from '@chainsafe/libp2p-noise'
 import type { SecuredConnection } from '@libp2p/interface'

@@ -14,7 +14,7 @@ export function createCounters() {
     /** Number of inbound connections whose handshake failed. */
     handshakesFailed: 0,
     /** The failed handshakes, counted by reason. */
-    refused: { version: 0, cluster: 0, key: 0, denied: 0, junk: 0 },
+    refused: { version: 0, cluster: 0, key: 0, user: 0, denied: 0, junk: 0 },
     dials: 0,
     dialFailures: 0,
     /**

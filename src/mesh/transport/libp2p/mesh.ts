@@ -43,6 +43,8 @@ export async function createMesh(options: MeshOptions): Promise<Mesh> {
   const identityGuard = guardIdentity(options, () => mesh)
   const encrypters = new Encrypters({
     guard: identityGuard,
+    // A client serves nothing, and may ask a node that has `insecure`.
+    isOpen: options.insecure === true || options.client === true,
     keys: options.clusterKeys,
     label: options.cluster ?? defaultClusterLabel,
     onKnock: (knock) => admission.handleKnock(knock),

@@ -66,9 +66,11 @@ export interface MeshOptions {
   readonly client?: boolean
   /**
    * The cluster keys, 32 bytes each, with the active key first. Without any key, the node uses
-   * standard Noise, and anyone can connect.
+   * standard Noise, and connects only to its own Unix user.
    */
   readonly clusterKeys: readonly Uint8Array[]
+  /** Without a key, connect to anybody. Default: false. */
+  readonly insecure?: boolean
   /** Name of the cluster. Nodes with a different cluster name are refused. Default: `reedbase`. */
   readonly cluster?: string
   /** Multiaddrs to announce instead of the listener's. `/tcp/0` stands for the listener's port. */

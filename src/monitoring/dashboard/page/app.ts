@@ -38,6 +38,7 @@ import { createStatementsView } from './views/pages/statements-view.ts'
 import { createTablesView } from './views/pages/tables-view.ts'
 import { createQueriesView } from './views/queries-view.ts'
 import { createQueryView } from './views/query-view.ts'
+import { createSessionView } from './views/session-view.ts'
 import { createSignIn } from './views/sign-in.ts'
 import { followSkipLinks } from './views/skip-links.ts'
 import { createTabView } from './views/tab-view.ts'
@@ -66,11 +67,10 @@ const store = new Store([
   queryBox.view,
   createTablesView({ run: queryBox.run }),
   createStatementsView(),
+  createSessionView({ signIn: openSignIn, forget: queryBox.forget }),
   (state, before) => {
     const text = announcement(state, before)
     if (text !== '') setText(byId('announcer'), text)
-    if (state.connection.phase === 'signed-out' && before?.connection.phase !== 'signed-out')
-      openSignIn()
   },
 ])
 

@@ -15,7 +15,7 @@ export function serveDailyLoad({ product }: Messages, load: DailyLoad): void {
   product.handle(TYPE, () => load.hoursOfDay())
 }
 
-/** Rejects if the member does not answer, is of an older version, or sends something else. */
+/** Rejects if the member does not answer, or sends something else. */
 export async function askDailyLoad(
   { product }: Messages,
   member: Receiver,

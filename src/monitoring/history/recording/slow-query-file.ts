@@ -2,6 +2,7 @@
  * Records slow queries across restarts, one line of JSON each, in a file that is rotated when it is
  * full. Slow queries are few, and a failing disk loses only their records.
  */
+import { parseFields } from '../../../base/json-fields.ts'
 import { join } from 'node:path'
 import { type TableFileSystem, tableFileSystem } from './csv-table.ts'
 import { isMissing } from '../../../base/files/atomic-write.ts'
@@ -102,15 +103,10 @@ function queriesOf(text: string): SlowQueryView[] {
     .split('\n')
     .slice(-2 * SLOW_QUERIES_MAX)
     .flatMap((line) => {
-      try {
-        const query = JSON.parse(line) as Partial<SlowQueryView> | null
-        return typeof query?.startedWallMs === 'number' &&
-          typeof query.database === 'string' &&
-          typeof query.sql === 'string'
-          ? [query as SlowQueryView]
-          : []
-      } catch {
-        return [] // An empty line, or half a line after a crash.
-      }
+      // A line may be empty, or cut off by a crash.
+      const query: Partial<SlowQueryView> = parseFields(line)
+      const { startedWallMs, database, sql } = query
+      const isWhole = typeof database === 'string' && typeof sql === 'string'
+      return isWhole && typeof startedWallMs === 'number' ? [query as SlowQueryView] : []
     })
 }

@@ -12,7 +12,7 @@ import { MetricChanges } from '../core/metric-changes.ts'
 import { MinuteAggregates, type MinuteAggregate } from '../core/minute-aggregates.ts'
 import { dayOf, type TableResolution } from '../core/retention.ts'
 import type { NodeInspection } from '../../inspection.ts'
-import type { Timer } from '../../../base/time/clock.ts'
+import { type Timer, waitAtMost } from '../../../base/time/clock.ts'
 import type { MetricSample, MetricsSource } from '../../../base/metrics/exporter.ts'
 import { NODES_FILE, TABLE_FILES, type TableName } from './columns.ts'
 import type { Cell } from './csv-lines.ts'
@@ -206,10 +206,7 @@ class Recorder implements Recording {
       this.#isEnded = true
       for (const timer of this.#timers.values()) timer.cancel()
       for (const table of tableNames) this.#push(table, this.#aggregates[table].takeAll())
-      const { promise: timeout, resolve } = Promise.withResolvers<void>()
-      const timer = clock.setTimer(CLOSE_TIMEOUT_MS, resolve)
-      await Promise.race([this.flush(), timeout])
-      timer.cancel()
+      await waitAtMost(clock, CLOSE_TIMEOUT_MS, this.flush())
     })
   }
 

@@ -1,25 +1,27 @@
-/** Lets an export leave out the space of dropped data. */
+/** Makes an export leave out deleted rows, and the space of dropped data. */
 import { stat } from 'node:fs/promises'
+import { MeshError } from '../../../base/errors.ts'
 import type { WriteOptions } from '../../../databases/replication/backups/write-state.ts'
 import type { EngineProcesses } from '../../../engines/processes/engine-processes.ts'
-import type { ExportView } from '../views.ts'
 
-type Outcome = Partial<Pick<ExportView, 'bytes' | 'compactionProblem'>>
-
-/** Runs an export, and adds the new size or the problem of the compaction to its result. */
+/** Runs an export, and adds the new size to its result. @throws MeshError ERR_DATABASE_PATH */
 export async function withCompaction<Exported>(
   processes: Pick<EngineProcesses, 'compact'>,
   options: WriteOptions,
   run: (options: WriteOptions) => Promise<Exported>,
-): Promise<Exported & Outcome> {
-  let outcome: Outcome = {}
-  const compact = async (draft: string): Promise<boolean> => {
-    const { isRewritten, problem } = await processes.compact(draft)
+): Promise<Exported> {
+  let size: { readonly bytes?: number } = {}
+  const compact = async (draft: string): Promise<void> => {
+    const problem = await processes.compact(draft)
     options.signal.throwIfAborted()
-    if (isRewritten) outcome = { bytes: (await stat(draft)).size }
-    if (problem !== null) outcome = { compactionProblem: problem }
-    return isRewritten
+    if (problem !== null)
+      throw new MeshError(
+        'ERR_DATABASE_PATH',
+        `${options.database} cannot be exported without its deleted rows: ${problem}`,
+        { nextStep: 'If only you will get the file, export it with --with-deleted.' },
+      )
+    size = { bytes: (await stat(draft)).size }
   }
   const exported = await run({ ...options, compact })
-  return { ...exported, ...outcome }
+  return { ...exported, ...size }
 }

@@ -1,4 +1,5 @@
 /** Control methods that export a database, and bring back an earlier state of one. */
+import { timeText } from '../../../databases/archive/archive-text.ts'
 import { mkdir, rm } from 'node:fs/promises'
 import { isAbsolute, join } from 'node:path'
 import { flag, invalid, nullable, text, within } from '../../../base/control/fields.ts'
@@ -38,6 +39,13 @@ export interface Deps extends CreationDeps, ReplicationDeps {
   }
 }
 
+interface Export {
+  readonly database: string
+  readonly path: string
+  readonly isLocal: boolean
+  readonly withDeleted: boolean
+}
+
 interface Recovery {
   readonly database: string
   readonly name: string
@@ -51,7 +59,7 @@ const PROGRESS_MS = 200
 export const backupMethods = {
   /** Ends when the caller disconnects, and leaves nothing behind then. */
   'database-export': method(
-    { database: databaseName, path: text('path'), isLocal: flag },
+    { database: databaseName, path: text('path'), isLocal: flag, withDeleted: flag },
     exporting,
   ),
   'database-states': method({ database: databaseName }, (deps: Deps, { database }) =>
@@ -73,11 +81,7 @@ export const backupMethods = {
 
 function exporting(
   deps: Deps,
-  {
-    database,
-    path,
-    isLocal,
-  }: { readonly database: string; readonly path: string; readonly isLocal: boolean },
+  { database, path, isLocal, withDeleted }: Export,
   signal: AbortSignal,
 ): AsyncGenerator<CopyProgress<ExportView>> {
   return withProgress(deps, { database, path, signal }, async (options) => {
@@ -87,7 +91,7 @@ function exporting(
     const copies = { owner, replica: replicaOf(owner), peers: peersOf(database, deps) }
     const run = (given: WriteOptions) => exportDatabase({ ...deps, ...copies, isLocal }, given)
     // The backup of a node keeps the blocks that its copy shares with the others.
-    const exported = await (isLocal
+    const exported = await (isLocal || withDeleted
       ? run(options)
       : withCompaction(deps.engines.processes, options, run))
     return { database, path, ...exported }
@@ -168,10 +172,6 @@ function inexactNotes(kept: KeptState, { wallMs }: Recovery): string[] {
   return [
     `The state may lack commits from ${timeText(sinceMs)} to ${timeText(wallMs)}. No closer one is kept.`,
   ]
-}
-
-function timeText(wallMs: number): string {
-  return new Date(wallMs).toISOString()
 }
 
 /** Data files keep their name, because the names of tables depend on it. */

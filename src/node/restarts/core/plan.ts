@@ -1,4 +1,5 @@
 /** The agreed plan of a rolling restart, and the order of its nodes. */
+import { compareTexts } from '../../../coordination/core/state.ts'
 import type { DatabaseOffer } from '../../../mesh/membership/core/types.ts'
 
 /** Longest pause between two nodes, and longest time for the restart of one node. */
@@ -75,10 +76,6 @@ function rankOf({ databases }: RestartCandidate): number {
   const primaries = databases.filter(({ role }) => role === 'primary')
   if (primaries.length === 0) return 0
   return primaries.some(({ server }) => server !== undefined) ? 2 : 1
-}
-
-function compareTexts(one: string, other: string): number {
-  return one < other ? -1 : one > other ? 1 : 0
 }
 
 /** Returns the node whose turn it is; null when none is left. */

@@ -152,7 +152,7 @@ export class RestartMachine {
     node: NodeRestart,
     { report, othersDown, hasDeparted }: NodeFinding,
   ): RestartEffect[] {
-    // The plan's signature covers its nodes, and earlier versions know no other state that is done.
+    // The plan's signature covers its nodes, so a node that has left cannot be taken off the plan.
     if (report === null && hasDeparted === true)
       return this.#change(nowMs, node, { state: 'restarted', problem: 'it left before its turn' })
     if (report === null || othersDown.length > 0) {

@@ -5,7 +5,7 @@
  *
  * A property test compares this with planning anew (kept-plans.long.test.ts).
  */
-import type { LruMap } from '../../../base/core/lru-map.ts'
+import type { Cache } from '../../../base/core/cache.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { SqlLexer } from '../../../sql/lexer.ts'
 import type { CatalogSession, StatementPlan } from '../../catalog/types.ts'
@@ -43,7 +43,7 @@ export interface Shape {
 }
 
 export interface KeptPlansDeps {
-  readonly shared: LruMap<Shape>
+  readonly shared: Cache<Shape>
   readonly types: Pick<ColumnTypes, 'version'>
   readonly database: string
   readonly session: CatalogSession

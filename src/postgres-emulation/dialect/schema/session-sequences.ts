@@ -3,7 +3,7 @@
  * the session reads its numbers from its results, and adds RETURNING to an INSERT for that. Where
  * no result shows them, DuckDB answers, unless another session is known to have drawn since.
  */
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { type Cache, createCache } from '../../../base/core/cache.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
 import { drawnMark } from '../../../sql/drawn-ids.ts'
@@ -46,15 +46,15 @@ let lastOrder = 0
 
 export class SessionSequences {
   readonly #session = Symbol('session')
-  readonly #shared: LruMap<LastDraws>
+  readonly #shared: Cache<LastDraws>
   readonly #database: string
-  readonly #own = new LruMap<OwnDraw>(SEQUENCES_MAX)
+  readonly #own = createCache<OwnDraw>(SEQUENCES_MAX)
   /** The order of the latest statement that may have drawn from any sequence. */
   #anyOrder = 0
   /** The sequence of `lastval`; null if it is unknown, and undefined if there is none. */
   #last: string | null | undefined
 
-  constructor(shared: LruMap<LastDraws>, database: string) {
+  constructor(shared: Cache<LastDraws>, database: string) {
     this.#shared = shared
     this.#database = database
   }

@@ -3,7 +3,7 @@
  * its integers and strings. These must have the same lengths, so that all positions in the tree
  * hold.
  */
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { SqlLexer } from '../../../sql/lexer.ts'
 import type { Parse } from './parse.ts'
 
@@ -14,7 +14,7 @@ const PLAIN_CONSTANT = /^(?:[1-9]\d{0,8}|'[^'\\]+')$/
 
 export class AlikeTrees {
   /** The JSON of a tree, and of its constants. */
-  readonly #known = new LruMap<{ tree: string; constants: readonly string[] }>(CACHED_MAX)
+  readonly #known = createCache<{ tree: string; constants: readonly string[] }>(CACHED_MAX)
 
   /** @throws the errors of `parse` */
   async tree(sql: string, parse: Parse): Promise<unknown> {

@@ -117,7 +117,7 @@ function isSelect(sql: string): boolean {
   return ['SELECT', 'FROM', 'VALUES', 'TABLE'].includes(firstWord(sql, 'duckdb'))
 }
 
-/** Finds a query's columns with LIMIT 0, because older nodes cannot describe a query. */
+/** Finds a query's columns with LIMIT 0, which every engine understands. */
 async function fieldsOf(sql: string, run: RunQuery): Promise<ColumnField[]> {
   const { format, header, batches } = await run(`${sql} LIMIT 0`, [])
   const fields = decodeFields(format, header)

@@ -1,4 +1,5 @@
 /** Reads json, which keeps its text, and jsonb, which PostgreSQL normalizes. */
+import { parseJson } from '../../../base/json-fields.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { unsupported, wrongSyntax } from './input-errors.ts'
 import { plainNumeric } from './number-reader.ts'
@@ -29,11 +30,7 @@ export function jsonbText(text: string): string {
 }
 
 function checkSyntax(text: string): void {
-  try {
-    JSON.parse(text)
-  } catch {
-    throw wrongSyntax('json', text)
-  }
+  if (parseJson(text) === undefined) throw wrongSyntax('json', text)
 }
 
 function hasLoneSurrogate(text: string): boolean {

@@ -1,8 +1,8 @@
 /** Takes and releases a session's advisory locks at their keeper. */
+import { raceSignal } from 'race-signal'
 import { background } from '../../../base/background.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import { pause } from '../../../base/time/clock.ts'
-import { unlessAborted } from '../../../base/unless-aborted.ts'
 import type { Lock } from '../../advisory-locks/core/lock-table.ts'
 import { type KeeperSession, MOVING_MS } from '../../advisory-locks/keeper-link.ts'
 import type { LockAnswer } from '../../advisory-locks/lock-messages.ts'
@@ -139,7 +139,7 @@ export class LockWork {
     if (signal.aborted) cancel()
     signal.addEventListener('abort', cancel)
     try {
-      return await unlessAborted(work(limit.signal), limit.signal)
+      return await raceSignal(work(limit.signal), limit.signal)
     } finally {
       signal.removeEventListener('abort', cancel)
       for (const timer of timers) timer.cancel()

@@ -1,5 +1,5 @@
 /** State of one session between the messages of its client. */
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { ServerMessages } from '../../../postgres-protocol/wire/server-messages.ts'
 import type { SessionSettings } from '../../../postgres-protocol/settings/session-settings.ts'
 import type { Portal, PreparedStatement } from './portal.ts'
@@ -17,7 +17,7 @@ export class SessionState {
   readonly settings: SessionSettings
   readonly block: TransactionBlock
   /** Descriptions by the text of their statement. */
-  readonly descriptions = new LruMap<Description>(DESCRIPTIONS_MAX)
+  readonly descriptions = createCache<Description>(DESCRIPTIONS_MAX)
   /** Offset of the current statement in the client's text, for positions in errors. */
   textOffset = 0
   readonly #statements = new Map<string, PreparedStatement>()

@@ -99,7 +99,7 @@ export class MeshWork {
     this.#deps = deps
     this.#settings = settings
     const { inspection, login } = deps
-    this.#requests = new SessionRequests(deps, settings)
+    this.#requests = new SessionRequests(deps, settings, (schema) => this.#temporary.isOwn(schema))
     this.#cursors = new OpenCursors(inspection.clock)
     this.#locks = new LockWork(deps, settings, () => this.close())
     this.#copy = new SessionCopy(inspection, login.database)
@@ -441,7 +441,7 @@ export class MeshWork {
     this.#schema = new SchemaWork({
       run: (sql) => this.#execute(sql),
       readCommitted: (sql) => this.#readCommitted(sql),
-      mayDefer: () => this.#catalog.mayDefer(async (sql) => (await this.#askDuckDb(sql)) ?? []),
+      mayDefer: () => this.#catalog.mayDefer(),
       noteDeferring: (mayDefer) => this.#catalog.noteDeferring(mayDefer),
     })
     if (!this.#isSerializable) return

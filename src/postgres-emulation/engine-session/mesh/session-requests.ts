@@ -1,5 +1,5 @@
 /** Makes the requests of a session from its settings, and sends them with its rights. */
-import { TEMPORARY_MARK } from '../../../sql/hidden-schemas.ts'
+import { refuseHiddenSchemas, TEMPORARY_MARK } from '../../../sql/hidden-schemas.ts'
 import { toRequest } from '../../../client/request.ts'
 import { SessionPositions } from '../../../client/session-positions.ts'
 import { checkCarried } from '../../../databases/copies/carried-position.ts'
@@ -22,11 +22,17 @@ export class SessionRequests {
   readonly statement = new ClientStatement()
   readonly #deps: EmulationDeps
   readonly #settings: SessionSettings
+  readonly #isOwnSchema: (schema: string) => boolean
   readonly #positions = new SessionPositions()
   /** The last value of `reedbase.after` that has been taken, and the primary's history then. */
   #taken = { after: '', history: '' }
 
-  constructor(deps: EmulationDeps, settings: SessionSettings) {
+  constructor(
+    deps: EmulationDeps,
+    settings: SessionSettings,
+    isOwnSchema: (schema: string) => boolean,
+  ) {
+    this.#isOwnSchema = isOwnSchema
     this.#deps = deps
     this.#settings = settings
   }
@@ -112,8 +118,10 @@ export class SessionRequests {
     parameters: readonly QueryValue[],
     timeoutMs = this.#settings.statementTimeoutMs ?? TIMEOUT_MS_MAX,
   ): QueryRequest {
-    const marked = /pg_temp_[0-9a-f]{16}/.test(sql) ? sql + TEMPORARY_MARK : sql
-    const request = toRequest(marked, {
+    // The translation may have decoded a name, so check the text that the engine gets.
+    if (/pg_temp_[0-9a-f]{16}|reedbase:temporary/.test(sql))
+      refuseHiddenSchemas(sql, this.#isOwnSchema)
+    const request = toRequest(/pg_temp_[0-9a-f]{16}/.test(sql) ? sql + TEMPORARY_MARK : sql, {
       database: this.#deps.login.database,
       parameters,
       timeoutMs,
@@ -123,7 +131,7 @@ export class SessionRequests {
     return {
       ...request,
       ...this.statement.originOf(sql),
-      connection: this,
+      isTranslated: true,
       dividesIntegers,
       lockTimeoutMs: this.#settings.lockTimeoutMs ?? undefined,
       ...(timeZone === null ? {} : { timeZone }),

@@ -1,5 +1,5 @@
 /** Splits the text of a query into statements. */
-import { LruMap } from '../../../base/core/lru-map.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 import { splitAtSemicolons } from '../../../sql/statements.ts'
 import { type LockCall, readLockCalls, splitSettings } from '../locks/lock-statement.ts'
@@ -20,7 +20,7 @@ export interface Statement {
 }
 
 const KEPT_CHARACTERS_MAX = 8_192
-const kept = new LruMap<readonly Statement[]>(1_024, 1 << 20)
+const kept = createCache<readonly Statement[]>(1_024, 1 << 20)
 
 /** Returns no statement for a text that is empty. @throws SessionError for a malformed command */
 export function readStatements(text: string): readonly Statement[] {

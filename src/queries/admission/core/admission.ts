@@ -58,7 +58,7 @@ export interface Finish {
   readonly outcome: 'completed' | 'failed' | 'cancelled'
   /** Time in the engine, without waiting for the reader. */
   readonly serviceMs: number
-  /** Queries of one kind take about as long (query-kind.ts). Default: one kind for all. */
+  /** Queries of one kind take about as long (see `outlineOf`). Default: one kind for all. */
   readonly kind?: string
 }
 

@@ -78,11 +78,6 @@ export const ROUTING_OPTIONS = {
     [0, 60_000],
     'Extra time that reads must take at a copy, whatever the ratio, before the copy counts as slow or a read as overdue. Raise it to keep short reads where they are.',
   ),
-  slowSharePerSecond: decimal(
-    0.2,
-    [0.001, 100],
-    'Has no effect: the estimate decides for each read whether it leaves a slow copy.',
-  ),
   reliefRatio: decimal(
     2,
     [1, 1_000],

@@ -68,7 +68,8 @@ export const STAY_REASONS = {
     nextStep: 'Declare functions that only read as STABLE.',
   },
   'needs-server': {
-    reason: 'it asked about the server itself, or used a cursor, a sequence or an unlogged table',
+    reason:
+      'it asked about the server itself, or used a cursor, a sequence, an unlogged table or a custom setting',
     nextStep: 'Keep such statements out of transactions with other reads.',
   },
   'long-read': {

@@ -154,10 +154,7 @@ export interface PeerView {
   readonly isSlowed?: boolean
   /** Why this node's reads currently avoid the peer's copy; absent if they do not. */
   readonly trouble?: Trouble | undefined
-  /**
-   * False if the copy cannot report its replication position, as on a node of version 0.2. Absent
-   * counts as true.
-   */
+  /** False if the copy cannot report its replication position. Absent counts as true. */
   readonly hasPositions?: boolean
   readonly state: MemberState
   readonly status: PeerStatus

@@ -7,6 +7,7 @@
  *
  * Numbers are big-endian.
  */
+import { readInt32 } from '../../../base/streams/framing.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { ColumnData, ColumnField } from '../column-field.ts'
 import { garbled } from '../flatbuffer.ts'
@@ -67,15 +68,6 @@ export function locateRows(columnCount: number, batch: Uint8Array): ServerRows {
     if (at !== end) throw garbled('a value lies outside its row')
   }
   return { bytes, rowCount, columnCount, offsets }
-}
-
-function readInt32(bytes: Uint8Array, at: number): number {
-  return (
-    ((bytes[at] as number) << 24) |
-    ((bytes[at + 1] as number) << 16) |
-    ((bytes[at + 2] as number) << 8) |
-    (bytes[at + 3] as number)
-  )
 }
 
 /** The texts of one column; null for a null. */

@@ -105,9 +105,9 @@ export class LiveState {
     const {
       partition,
       quorum,
-      postgres = null,
-      restart = null,
-      coordination = null,
+      postgres,
+      restart,
+      coordination,
       listedServers,
       avoidedCopies = [],
       replicaReads,
@@ -116,7 +116,7 @@ export class LiveState {
     const avoidedAt = new Set(
       avoidedCopies.map(
         (copy) =>
-          listedServers?.find(({ name }) => name === copy.peerId)?.beside?.peerId ?? copy.peerId,
+          listedServers.find(({ name }) => name === copy.peerId)?.beside?.peerId ?? copy.peerId,
       ),
     )
     const rated = (member: MemberView): MemberView =>

@@ -1,20 +1,18 @@
 /**
- * Decides which requests the server accepts. Without a token, every local user may send requests,
- * but no web page of another site: such a page could reach loopback through a name that resolves to
- * it (DNS rebinding), or send requests whose responses it cannot read.
+ * Decides which requests the server accepts. While the node has no token, its own Unix user needs
+ * none. Pages of other sites run as that user too, and are refused: such a page could reach
+ * loopback through a name that resolves to it (DNS rebinding), or send requests whose responses it
+ * cannot read.
  */
-import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
-import { isIP } from 'node:net'
+import { isIP, type Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import type { ClientRights } from '../../../query-protocol/core/client-rights.ts'
 import { MeshError } from '../../../base/errors.ts'
-import { isLoopback } from '../../listening/client-address.ts'
-import { fileToken, findToken, type KnownToken, namedToken } from './known-tokens.ts'
+import { isLoopback } from '../../../base/net/loopback.ts'
+import { fileToken, findToken, type KnownToken, namedToken, ownerToken } from './known-tokens.ts'
 import { type Protection, requiresToken } from './protection.ts'
-
-export const SESSION_COOKIE = 'reedbase_session'
-export const SESSION_MS = 12 * 3_600_000
+import type { Sessions } from './sessions.ts'
 
 /** Headers sent with every response, errors included. */
 export const SECURITY_HEADERS = {
@@ -27,27 +25,38 @@ export const SECURITY_HEADERS = {
   'cross-origin-opener-policy': 'same-origin',
 } as const
 
+/** How the node's own Unix user is recognized. */
+export interface Owner {
+  readonly isOwnUser: (socket: Socket) => Promise<boolean>
+  /** Null if the system names the users of connections. */
+  readonly secret: string | null
+}
+
 export class Guard {
   #tokens: readonly KnownToken[] = []
-  #isSecure = false
   #requiresToken = false
-  /** Signs sessions; new in each process, so a restart ends all of them. */
-  readonly #secret = randomBytes(32)
-  readonly #wallMs: () => number
+  readonly #sessions: Pick<Sessions, 'tokenOf'>
+  readonly #owner: Owner
 
-  constructor(protection: Protection, wallMs: () => number) {
-    this.#wallMs = wallMs
+  constructor(protection: Protection, sessions: Pick<Sessions, 'tokenOf'>, owner: Owner) {
+    this.#sessions = sessions
+    this.#owner = owner
     this.use(protection)
   }
 
   /** Replaces the tokens, which ends the sessions of removed tokens. */
   use(protection: Protection): void {
-    const { token, tokens = [], tls } = protection
+    const { token, tokens = [] } = protection
     this.#requiresToken = requiresToken(protection)
-    this.#tokens = [...(token === null ? [] : [fileToken(token)]), ...tokens.map(namedToken)]
-    this.#isSecure = tls !== null
+    const secret = this.#requiresToken ? null : this.#owner.secret
+    this.#tokens = [
+      ...(secret === null ? [] : [ownerToken(secret)]),
+      ...(token === null ? [] : [fileToken(token)]),
+      ...tokens.map(namedToken),
+    ]
   }
 
+  /** Whether even the node's own user needs a token. */
   get requiresToken(): boolean {
     return this.#requiresToken
   }
@@ -86,30 +95,39 @@ export class Guard {
   }
 
   /**
-   * Returns the rights of the client, or null if the server requires no token. An unknown token is
-   * refused even then, because it may be a revoked one.
+   * Returns the rights of the request's token or session. Null means that it has neither, and may
+   * still pass `checkUser`. An unknown token is always refused, because it may be a revoked one.
    * @throws MeshError ERR_TOKEN
    */
   checkToken({ authorization, cookie }: IncomingHttpHeaders): ClientRights | null {
-    if (!this.requiresToken) {
-      if (!/^Bearer\b/i.test(authorization ?? '')) return null
-      throw new MeshError('ERR_TOKEN', 'this node does not know the token', {
-        nextStep:
-          'Create one with rdb tokens:add, or send no Authorization header: this node has no tokens.',
-      })
-    }
-    const known =
-      authorization === undefined
-        ? this.#tokenOfSession(cookieOf(cookie, SESSION_COOKIE))
-        : this.find(/^Bearer +(\S+)$/i.exec(authorization)?.[1] ?? '')
+    // A proxy may pass on a login of its own.
+    const hasToken = this.requiresToken
+      ? authorization !== undefined
+      : /^Bearer\b/i.test(authorization ?? '')
+    const known = hasToken
+      ? this.find(/^Bearer +(\S+)$/i.exec(authorization ?? '')?.[1] ?? '')
+      : this.#sessions.tokenOf(cookie, this.#tokens)
     if (known !== null) return known.rights
-    throw new MeshError(
-      'ERR_TOKEN',
-      authorization === undefined ? 'the request has no token' : 'the token is wrong',
-      this.#tokens.length === 0
-        ? { nextStep: 'Create a token on the node: rdb tokens:add NAME' }
-        : {},
+    if (hasToken) throw this.refusal('the token is wrong')
+    if (this.requiresToken) throw this.refusal('the request has no token')
+    return null
+  }
+
+  /** Admits a request without a token only from the node's own user. @throws MeshError ERR_TOKEN */
+  async checkUser(socket: Socket): Promise<void> {
+    if (await this.#owner.isOwnUser(socket)) return
+    throw this.refusal(
+      "the request has no token, and is not known to come from the node's Unix user",
     )
+  }
+
+  refusal(message: string): MeshError {
+    if (this.requiresToken || this.#owner.secret === null)
+      return new MeshError('ERR_TOKEN', message)
+    return new MeshError('ERR_TOKEN', message, {
+      nextStep:
+        'Use the secret that rdb start has printed, which is in the file owner-secret of the data folder, or create a token with rdb tokens:add NAME. Send it as Authorization: Bearer TOKEN.',
+    })
   }
 
   /** Whether a request that was admitted earlier would get the same rights now. */
@@ -125,44 +143,6 @@ export class Guard {
   find(token: string): KnownToken | null {
     return findToken(this.#tokens, token)
   }
-
-  /**
-   * Returns a Set-Cookie header for a session of 12 hours, or until the node restarts. The cookie
-   * does not contain the token.
-   */
-  sessionCookie(token: KnownToken): string {
-    const endMs = String(Math.round(this.#wallMs()) + SESSION_MS)
-    return this.#cookie(`${endMs}.${this.#sign(endMs, token)}`, SESSION_MS / 1_000)
-  }
-
-  endedCookie(): string {
-    return this.#cookie('', 0)
-  }
-
-  #cookie(value: string, maxAgeSeconds: number): string {
-    return `${SESSION_COOKIE}=${value}; Path=/; Max-Age=${maxAgeSeconds}; HttpOnly; SameSite=Strict${this.#isSecure ? '; Secure' : ''}`
-  }
-
-  #sign(endMs: string, { digest }: KnownToken): string {
-    return createHmac('sha256', this.#secret).update(endMs).update(digest).digest('hex')
-  }
-
-  #tokenOfSession(value: string | null): KnownToken | null {
-    const [, endMs, signature] = /^(\d{1,16})\.([0-9a-f]{64})$/.exec(value ?? '') ?? []
-    if (endMs === undefined || signature === undefined || Number(endMs) <= this.#wallMs())
-      return null
-    const isSigner = (token: KnownToken): boolean =>
-      timingSafeEqual(Buffer.from(signature), Buffer.from(this.#sign(endMs, token)))
-    return this.#tokens.find(isSigner) ?? null
-  }
-}
-
-function cookieOf(header: string | undefined, name: string): string | null {
-  for (const pair of header?.split(';') ?? []) {
-    const at = pair.indexOf('=')
-    if (pair.slice(0, at).trim() === name) return pair.slice(at + 1).trim()
-  }
-  return null
 }
 
 function hostOf(origin: string): string | null {

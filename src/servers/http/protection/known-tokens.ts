@@ -23,6 +23,12 @@ export function fileToken(token: string): KnownToken {
   }
 }
 
+/** The owner's secret has all rights too. */
+export function ownerToken(secret: string): KnownToken {
+  const { digest, rights } = fileToken(secret)
+  return { digest, rights: { ...rights, client: 'owner secret' } }
+}
+
 export function namedToken({ name, digest, databases, writes, monitors }: HttpToken): KnownToken {
   return {
     digest: Buffer.from(digest, 'hex'),

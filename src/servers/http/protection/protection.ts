@@ -1,9 +1,10 @@
 /** Loads the token and TLS files of the HTTP server, and checks them before a port opens. */
 import { type HttpToken, loadHttpTokens } from '../../access/tokens/tokens-file.ts'
 import { MeshError } from '../../../base/errors.ts'
+import { decodeSettings } from '../../../base/files/settings-text.ts'
 import type { HttpOptions } from '../options.ts'
 import type { Log } from '../../../base/log.ts'
-import { isLoopback } from '../../listening/client-address.ts'
+import { isLoopback } from '../../../base/net/loopback.ts'
 import { readSecretFile } from '../../listening/option-files.ts'
 import { loadTls, type LoadedTls } from '../../listening/tls-files.ts'
 
@@ -20,7 +21,7 @@ export interface Protection {
   readonly tls: LoadedTls | null
 }
 
-/** False if every user of the host may read and write without credentials. */
+/** False if the node's own Unix user needs no token. */
 export function requiresToken({ token, tokens = [], requireToken = false }: Protection): boolean {
   return requireToken || token !== null || tokens.length > 0
 }
@@ -60,7 +61,8 @@ export async function loadProtection(
 }
 
 async function readToken(path: string, log: Log): Promise<string> {
-  const token = (await readSecretFile('http.tokenFile', path, log)).toString('utf8').trim()
+  const bytes = await readSecretFile('http.tokenFile', path, log)
+  const token = decodeSettings(bytes, path, 'ERR_OPTION_INVALID').trim()
   const problem =
     token.length < TOKEN_CHARACTERS_MIN
       ? `has ${token.length} characters; a token needs at least ${TOKEN_CHARACTERS_MIN}`

@@ -6,7 +6,7 @@ import { type Readable, pipeline } from 'node:stream'
 import { promisify } from 'node:util'
 import { constants, createGzip, gzip } from 'node:zlib'
 import type { FastifyInstance } from 'fastify'
-import { isLoopback } from '../../listening/client-address.ts'
+import { isLoopback } from '../../../base/net/loopback.ts'
 
 /** Shorter responses fit into a few packets and are not compressed. */
 const BYTES_MIN = 4 << 10

@@ -1,6 +1,6 @@
 /** Tracks responses in progress, so that a stopping node lets clients read them to the end. */
 import type { ServerResponse } from 'node:http'
-import type { Clock } from '../../../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../../../base/time/clock.ts'
 
 type Response = Pick<ServerResponse, 'getHeader' | 'once'>
 
@@ -24,14 +24,9 @@ export class OpenResponses {
   /** Resolves when all responses but event streams have ended, at the latest after `boundMs`. */
   async ended(clock: Pick<Clock, 'setTimer'>, boundMs: number): Promise<void> {
     if (this.finite === 0) return
-    await new Promise<void>((resolve) => {
-      const timer = clock.setTimer(boundMs, resolve)
-      this.#onClosed = () => {
-        if (this.finite > 0) return
-        timer.cancel()
-        resolve()
-      }
-    })
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#onClosed = () => this.finite === 0 && resolve()
+    await waitAtMost(clock, boundMs, promise)
     this.#onClosed = null
   }
 }

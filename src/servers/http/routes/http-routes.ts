@@ -32,7 +32,7 @@ export async function addRoutes(app: FastifyInstance, context: HttpContext): Pro
 }
 
 function addMetricsRoute(app: FastifyInstance, { metrics }: HttpContext): void {
-  app.get('/metrics', async (_request, reply) => {
+  app.get('/metrics', { config: { isForAnyUser: true } }, async (_request, reply) => {
     return reply
       .headers({ 'content-type': metrics.contentType, 'cache-control': 'no-store' })
       .send(await metrics.text())

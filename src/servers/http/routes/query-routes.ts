@@ -106,7 +106,7 @@ export function addQueryRoutes(
   })
 }
 
-/** Removes the position from the trailer: clients of version 0.2 do not expect it. */
+/** A response has a position only if its request has `after`. */
 function withoutPosition(response: QueryResponse): QueryResponse {
   return {
     ...response,

@@ -14,6 +14,8 @@ import type { QueryRecord } from '../../../queries/log/views.ts'
 declare module 'fastify' {
   interface FastifyContextConfig {
     readonly isForAnyClient?: true
+    /** While the node has no tokens, other Unix users need none for this route. */
+    readonly isForAnyUser?: true
   }
 }
 
@@ -22,7 +24,7 @@ export const FOR_ANY_CLIENT = { config: { isForAnyClient: true } } as const
 
 const known = new WeakMap<FastifyRequest, ClientRights>()
 
-/** Returns the rights of the request's client; null if the server requires no token. */
+/** Returns the rights of the request's client; null for the node's own user without a token. */
 export function rightsOf(request: FastifyRequest): ClientRights | null {
   return known.get(request) ?? null
 }
@@ -38,14 +40,17 @@ export function seesQuery(request: FastifyRequest, query: QueryRecord): boolean 
   return sees(request, query.database) && seesStatement(rightsOf(request), query)
 }
 
-/** Makes every route of `app` require a token and check its rights. */
+/** Makes every route of `app` require a token or the node's own user, and check the rights. */
 export function guardRoutes(app: FastifyInstance, context: HttpContext): void {
   app.addHook('onRequest', async (request) => {
     context.guard.checkOrigin(request.headers)
     const rights = checkToken(context, request)
-    if (rights === null) return
-    known.set(request, rights)
     const { config, url } = request.routeOptions
+    if (rights === null) {
+      if (config.isForAnyUser !== true) await context.guard.checkUser(request.socket)
+      return
+    }
+    known.set(request, rights)
     if (config.isForAnyClient !== true) checkAllDatabases(rights, `read ${url}`)
   })
 }

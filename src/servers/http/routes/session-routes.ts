@@ -8,8 +8,8 @@ import type { HttpContext } from '../http-context.ts'
 const credentials = z.strictObject({ token: z.string() })
 
 /**
- * Checks the token or session of a request, and returns the client's rights; null if the server
- * asks for no token. Only requests with a token count as guesses.
+ * Checks the token or session of a request, and returns the client's rights; null if it has
+ * neither, and the node has no tokens. Only requests with a token count as guesses.
  * @throws MeshError ERR_TOKEN, ERR_TOKEN_THROTTLED
  */
 export function checkToken(
@@ -21,11 +21,12 @@ export function checkToken(
 }
 
 export function addSessionRoutes(app: FastifyInstance, context: HttpContext): void {
-  const { guard, attempts } = context
-  const isOpen = (request: FastifyRequest): boolean => {
+  const { guard, owner, sessions, attempts, streams } = context
+  const needsToken = async ({ socket }: FastifyRequest): Promise<boolean> =>
+    guard.requiresToken || !(await owner.isOwnUser(socket))
+  const hasToken = (request: FastifyRequest): boolean => {
     try {
-      checkToken(context, request)
-      return true
+      return checkToken(context, request) !== null
     } catch (error) {
       if (error instanceof MeshError && error.code === 'ERR_TOKEN') return false
       throw error
@@ -36,31 +37,31 @@ export function addSessionRoutes(app: FastifyInstance, context: HttpContext): vo
     reply.header('cache-control', 'no-store')
   })
 
-  app.get('/api/v1/session', (request, reply) =>
-    reply.send({ tokenRequired: guard.requiresToken, open: isOpen(request) }),
-  )
-  app.post('/api/v1/session', (request, reply) => {
+  app.get('/api/v1/session', async (request) => {
+    const tokenRequired = await needsToken(request)
+    return { tokenRequired, open: !tokenRequired || hasToken(request) }
+  })
+  app.post('/api/v1/session', async (request, reply) => {
     const outcome = credentials.safeParse(request.body)
     if (!outcome.success)
       throw new MeshError('ERR_REQUEST_INVALID', 'the body must be {"token": "…"}')
-    const tokenRequired = guard.requiresToken
+    const tokenRequired = await needsToken(request)
     if (tokenRequired) {
       const token = attempts.judge(request.ip, () => {
         const found = guard.find(outcome.data.token)
         if (found !== null) return found
-        throw new MeshError('ERR_TOKEN', 'the token is wrong', {
-          nextStep: 'Copy it from the file that http.tokenFile names, on the node.',
-        })
+        throw guard.refusal('the token is wrong')
       })
       // The dashboard shows the whole mesh.
       checkAllDatabases(token.rights, 'open the dashboard')
-      reply.header('set-cookie', guard.sessionCookie(token))
+      reply.header('set-cookie', sessions.open(token))
     }
-    return reply.send({ tokenRequired, open: true })
+    return { tokenRequired, open: true }
   })
-  app.delete('/api/v1/session', (_request, reply) =>
-    reply
-      .header('set-cookie', guard.endedCookie())
-      .send({ tokenRequired: guard.requiresToken, open: !guard.requiresToken }),
-  )
+  app.delete('/api/v1/session', async (request, reply) => {
+    reply.header('set-cookie', sessions.end(request.headers.cookie))
+    streams.handleTokensChanged()
+    const tokenRequired = await needsToken(request)
+    return { tokenRequired, open: !tokenRequired }
+  })
 }

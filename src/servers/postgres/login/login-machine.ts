@@ -43,6 +43,10 @@ export type LoginEffect =
   | { readonly kind: 'logged-in'; readonly login: Login; readonly minor: number }
   /** Looks for the database at its server. `handleFound` or `handleRefused` must follow. */
   | { readonly kind: 'find'; readonly database: string }
+  /** Asks whether the client runs as the node's Unix user. `handleCaller` must follow. */
+  | { readonly kind: 'identify' }
+  /** Asks whether the name is a role of the server. `handleName` follows, unless none answers. */
+  | { readonly kind: 'name'; readonly database: string; readonly name: string }
   /** Asks whether the role can log in by SCRAM. `handleChallenge` must follow. */
   | { readonly kind: 'challenge'; readonly database: string; readonly name: string }
   /** Has the role's proof checked. `handleKeys` must follow. */
@@ -58,18 +62,27 @@ export type LoginEffect =
       readonly isJunk: boolean
     }
 
+/**
+ * How a client proves who it is:
+ * - `user`: by the password of a user of the mesh;
+ * - `role`: by what the server asks of the role that it names;
+ * - `owner`: by being the node's own Unix user;
+ * - `owner-or-role`: in either way. The owner gets the node's role unless it names another.
+ */
+export type LoginWay = 'user' | 'role' | 'owner' | 'owner-or-role'
+
 export interface LoginRules {
   /** Whether the server has a certificate. */
   readonly offersTls: boolean
   /** True for clients on other hosts, which must use TLS. */
   readonly needsTls: boolean
-  /** Looks up a user's verifier. Null if no password is needed, which holds only on loopback. */
-  readonly verifierOf: ((user: string) => ScramVerifier | null) | null
-  /**
-   * Returns how a database with `roles=server` takes this client; null for any other database.
-   * `trust`: it needs a password only if the server asks for one. Absent: always null.
-   */
-  readonly roleLoginAt?: (database: string) => 'password' | 'trust' | null
+  readonly wayOf: (database: string, user: string) => LoginWay
+  /** Looks up the verifier of a user of the mesh. */
+  readonly verifierOf: (user: string) => ScramVerifier | null
+  /** Whether the owner may enter as a role for which the server asks for no password. */
+  readonly passesTrust: (database: string) => boolean
+  /** The password that proves the owner where the system cannot; null elsewhere. */
+  readonly ownerSecret: { readonly verifier: ScramVerifier; is(text: string): boolean } | null
   /** Whether the database may have been created or dropped unnoticed. Absent: never. */
   readonly mustFind?: (database: string) => boolean
   /** Time until the client's address may try a password again; null if it may now. */
@@ -94,6 +107,11 @@ export class LoginMachine {
   /** Set if the role logs in by SCRAM. */
   #challenge: ScramChallenge | null = null
   #transcript = ''
+  #way: LoginWay = 'user'
+  /** Whether the client is the node's own Unix user; null until that is asked. */
+  #isOwner: boolean | null = null
+  /** Set once a server has accepted the role without a secret. */
+  #isTrusted = false
 
   constructor(rules: LoginRules) {
     this.#rules = rules
@@ -102,6 +120,10 @@ export class LoginMachine {
   /** True after the startup packet, when the client sends typed messages. */
   get isAuthenticating(): boolean {
     return this.#request !== null
+  }
+
+  get isOwner(): boolean {
+    return this.#isOwner === true
   }
 
   /** Records that the connection is encrypted. `certificateHash` serves for channel binding. */
@@ -140,6 +162,7 @@ export class LoginMachine {
       if (this.#scram === null) return this.#beginScram(request, body)
       if (this.#role !== null) return this.#handleProof(request, this.#scram, body)
       const proof = this.#scram.final(body.toString('utf8'))
+      this.#isOwner = this.#way === 'owner'
       const sent = new ServerMessages()
         .authentication(AUTHENTICATION.saslFinal, Buffer.from(proof))
         .authentication(AUTHENTICATION.ok)
@@ -156,7 +179,10 @@ export class LoginMachine {
     this.#challenge = challenge
     if (challenge !== null) return this.#offerScram()
     const database = databaseOf(this.#request as StartupRequest)
-    return role.mayBeTrusted ? [{ kind: 'verify', database, role }] : this.#askPassword()
+    // Most servers ask for a password, and then nobody needs to look up the client's Unix user.
+    return role.mayBeTrusted && this.#isOwner !== false
+      ? [{ kind: 'verify', database, role }]
+      : this.#askPassword()
   }
 
   /** The names in the startup packet, which nothing has proved yet. */
@@ -179,8 +205,36 @@ export class LoginMachine {
     return [{ kind: 'verify', database: databaseOf(request), role: this.#role }]
   }
 
+  /** Continues after `identify`, or after the client has given the owner's secret. */
+  handleCaller(isOwner: boolean): LoginEffect[] {
+    const request = this.#request as StartupRequest
+    const { ownerSecret } = this.#rules
+    const [database, name] = [databaseOf(request), request.parameters.get('user') as string]
+    this.#isOwner = isOwner
+    if (isOwner) return this.#isTrusted ? this.#accept() : [{ kind: 'name', database, name }]
+    if (this.#way === 'owner') return ownerSecret === null ? [otherUser(name)] : this.#offerScram()
+    if (ownerSecret === null && this.#isTrusted) return [trustedOnlyForOwner(name)]
+    if (ownerSecret === null) return this.#beginRole()
+    this.#role = { user: name, password: null, mayBeTrusted: false }
+    return this.#askPassword()
+  }
+
+  /** Continues after `name`, for the owner. */
+  handleName(isOtherRole: boolean): LoginEffect[] {
+    this.#role = null
+    return isOtherRole ? this.#beginRole() : this.#accept()
+  }
+
   /** A server has accepted the role of `verify`. */
   handleAccepted(): LoginEffect[] {
+    const { password, keys } = this.#role as RoleLogin
+    if (password !== null || keys !== undefined || this.isOwner) return this.#accept()
+    // `trust` and `peer` at the server vouch for the node's Unix user, and for no other.
+    this.#isTrusted = true
+    return [{ kind: 'identify' }]
+  }
+
+  #accept(): LoginEffect[] {
     const sent = new ServerMessages()
     const keys = this.#role?.keys?.()
     if (keys !== undefined)
@@ -216,7 +270,9 @@ export class LoginMachine {
     if (throttled !== null) return [throttled]
     if (text === '' || Buffer.byteLength(role.user + text) > ROLE_BYTES_MAX)
       return wrongPassword(request, 'the password is empty or too long')
-    this.#role = { ...role, password: () => text }
+    if (this.#isOwner === false && this.#rules.ownerSecret?.is(text) === true)
+      return this.handleCaller(true)
+    this.#role = { ...role, password: () => text, mayBeTrusted: role.mayBeTrusted && this.isOwner }
     return [{ kind: 'verify', database: databaseOf(request), role: this.#role }]
   }
 
@@ -264,45 +320,45 @@ export class LoginMachine {
   /** Begins the authentication, whose method depends on the database. */
   handleFound(): LoginEffect[] {
     const request = this.#request as StartupRequest
-    const { parameters } = request
-    const { verifierOf } = this.#rules
     const negotiated = negotiate(request)
-    const database = databaseOf(request)
-    const roleLogin = this.#rules.roleLoginAt?.(database) ?? null
-    if (roleLogin !== null) {
-      const user = parameters.get('user') as string
-      this.#role = { user, password: null, mayBeTrusted: roleLogin === 'trust' }
-      return [
-        ...(negotiated.length === 0 ? [] : [{ kind: 'send', bytes: negotiated } as const]),
-        this.#throttle() ?? { kind: 'challenge', database, name: user },
-      ]
-    }
-    if (verifierOf === null) {
-      const sent = new ServerMessages().raw(negotiated).authentication(AUTHENTICATION.ok)
-      return [{ kind: 'send', bytes: sent.take() }, loggedIn(request)]
-    }
-    return this.#offerScram(negotiated)
+    const way = this.#rules.wayOf(databaseOf(request), request.parameters.get('user') as string)
+    this.#way = way
+    const first: LoginEffect[] =
+      way === 'user'
+        ? this.#offerScram()
+        : way === 'role'
+          ? this.#beginRole()
+          : [{ kind: 'identify' }]
+    return negotiated.length === 0 ? first : [{ kind: 'send', bytes: negotiated }, ...first]
   }
 
-  #offerScram(negotiated: Buffer = Buffer.alloc(0)): LoginEffect[] {
+  #beginRole(): LoginEffect[] {
+    const request = this.#request as StartupRequest
+    const [database, user] = [databaseOf(request), request.parameters.get('user') as string]
+    this.#role = { user, password: null, mayBeTrusted: this.#rules.passesTrust(database) }
+    return [this.#throttle() ?? { kind: 'challenge', database, name: user }]
+  }
+
+  #offerScram(): LoginEffect[] {
     const throttled = this.#throttle()
     if (throttled !== null) return [throttled]
     const mechanisms = this.#certificateHash === null ? [SCRAM] : [SCRAM_PLUS, SCRAM]
     const list = Buffer.from(`${mechanisms.join('\0')}\0\0`)
-    const sent = new ServerMessages().raw(negotiated).authentication(AUTHENTICATION.sasl, list)
+    const sent = new ServerMessages().authentication(AUTHENTICATION.sasl, list)
     return [{ kind: 'send', bytes: sent.take() }]
   }
 
   #beginScram({ parameters }: StartupRequest, body: Buffer): LoginEffect[] {
-    const { verifierOf, decoySaltOf, createNonce } = this.#rules
+    const { verifierOf, ownerSecret, decoySaltOf, createNonce } = this.#rules
     const { text: mechanism, end } = readText(body, 0)
     const isOffered =
       mechanism === SCRAM || (mechanism === SCRAM_PLUS && this.#certificateHash !== null)
     if (!isOffered) return [refuse('28000', 'the client chose an authentication not offered')]
     const user = parameters.get('user') ?? ''
     const challenge = this.#challenge
+    const verifier = this.#way === 'owner' ? (ownerSecret?.verifier ?? null) : verifierOf(user)
     const scram = new ScramServer({
-      verifier: challenge === null ? (verifierOf?.(user) ?? null) : null,
+      verifier: challenge === null ? verifier : null,
       challenge:
         challenge?.salt === undefined
           ? undefined
@@ -339,6 +395,20 @@ function databaseOf({ parameters }: StartupRequest): string {
 function wrongPassword({ parameters }: StartupRequest, reason: string): LoginEffect[] {
   const message = `password authentication failed for user "${parameters.get('user') ?? ''}"`
   return [{ kind: 'wrong-password' }, refuse('28P01', message, reason)]
+}
+
+function otherUser(name: string): LoginEffect {
+  const message = `user "${name}" needs a password, because the client does not run as the node's Unix user`
+  return refuse('28000', message, undefined, {
+    H: "As the node's Unix user, create a user with a password: rdb users:add NAME",
+  })
+}
+
+function trustedOnlyForOwner(name: string): LoginEffect {
+  const message = `the server checks no password for user "${name}", and the client does not run as the node's Unix user`
+  return refuse('28000', message, undefined, {
+    H: "Set scram-sha-256 for this role and the node's address in pg_hba.conf. Or, as the node's Unix user, create a user with a password: rdb users:add NAME",
+  })
 }
 
 function loggedIn(request: StartupRequest): Extract<LoginEffect, { kind: 'logged-in' }> {

@@ -7,7 +7,7 @@ import type { Login } from '../../../postgres-protocol/session.ts'
 import { readVerifier, type ScramVerifier } from './scram.ts'
 
 export interface PostgresUsers {
-  /** True without users: every client on this host may then log in, and no other. */
+  /** True without users: the node's own Unix user then needs no password. */
   readonly isEmpty: boolean
   verifierOf(user: string): ScramVerifier | null
   /** Returns the user's rights; null if they are unlimited. */

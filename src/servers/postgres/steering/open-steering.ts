@@ -2,7 +2,6 @@
 import { background } from '../../../base/background.ts'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import type { PlaneDeps } from '../../../base/plane.ts'
-import { isUnknownProtocol } from '../../../base/streams/streams.ts'
 import type { PauseOrder } from '../../../databases/pauses/orders.ts'
 import { allowedMembers } from '../../../mesh/membership/access/peer-access.ts'
 import { collectAnswers, type MemberAnswer } from '../../../mesh/membership/ask-members.ts'
@@ -66,7 +65,7 @@ export async function openSteering(deps: SteeringDeps): Promise<Steering> {
         if (!answer.isRefused) return answer
         throw new MeshError('ERR_FORBIDDEN', `its peers.settings does not allow ${self.name}`)
       },
-      (error) => (isUnknownProtocol(error) ? 'its version is too old' : errorMessage(error)),
+      errorMessage,
     )
   const list = async (): Promise<MemberPoolingView[]> =>
     (await askAll({ ask: 'list' })).flatMap(({ member, answer }) =>

@@ -174,7 +174,7 @@ describe('with a follower that is behind', () => {
         await ask(node, 'sales', nextWrite())
         expect(await collect((await transaction.query(READ)).rows())).toEqual([{ n: old }])
       },
-      { readOnly: true, route: 'label=follower' },
+      { readOnly: true, route: 'label=follower, consistency=node' },
     )
   })
 

@@ -44,6 +44,7 @@ it('keeps the files of a disk that is unmounted, and goes on when it is back', a
   await rename(mesh.at('shop'), mesh.at('disk'))
   await mkdir(mesh.at('shop'))
   await expectKept('shop', 'has no data files any more', '7')
+  expect(await ask(follower, 'shop', READ)).toBe('7')
   await writeFile(mesh.at('disk', 't.csv'), 'n\n8\n')
   await rename(mesh.at('disk'), mesh.at('shop'))
   await untilLocal(follower, 'shop', READ, '8')

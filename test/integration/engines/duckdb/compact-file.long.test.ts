@@ -8,7 +8,6 @@ import { compactFile } from '../../../../src/engines/duckdb/file/compact-file.ts
 const FILL = `CREATE TABLE big (id int, a ubigint, b ubigint, c ubigint, d ubigint);
   INSERT INTO big SELECT n, hash(n), hash(n, 1), hash(n, 2), hash(n, 3) FROM range(300000) AS r(n);
   CHECKPOINT; CREATE TABLE kept AS SELECT hash(range) AS h FROM range(70000); CHECKPOINT`
-const REWRITTEN = { isRewritten: true, problem: null }
 
 let folder: string
 let path: string
@@ -45,7 +44,7 @@ describe('the compaction of a file', () => {
       'v2.0.0',
     )
     const { size } = await stat(path)
-    expect(await compactFile(path)).toEqual(REWRITTEN)
+    expect(await compactFile(path)).toBeNull()
     expect((await stat(path)).size).toBeLessThan(size / 2)
     expect(await readdir(folder)).toEqual(['shop.duckdb'])
     await run('INSERT INTO s.t (n) VALUES (3)')
@@ -55,21 +54,34 @@ describe('the compaction of a file', () => {
     await expect(run('INSERT INTO s.t (n) VALUES (3)')).rejects.toThrow('Duplicate key')
   })
 
-  it('leaves a full file alone, frees deleted rows, and keeps an old storage version', async () => {
+  it('frees deleted rows, and keeps an old storage version', async () => {
     await run(`${FILL}; CREATE INDEX by_id ON big (id)`, 'v1.2.0')
-    expect(await compactFile(path)).toEqual({ isRewritten: false, problem: null })
     await run('DELETE FROM big WHERE id % 100 > 0')
-    expect(await compactFile(path)).toEqual(REWRITTEN)
+    expect(await compactFile(path)).toBeNull()
     expect(await run('SELECT count(*) FROM big')).toBe('3000')
     expect(await run('SELECT tags FROM duckdb_databases()')).toContain('v1.2.0')
   })
 
-  it('keeps a file whose rewritten form cannot be shown to be equal, and says why', async () => {
-    await run(
-      `${FILL}; CREATE TABLE t (n int, r AS (random())); INSERT INTO t VALUES (1); DROP TABLE big`,
-    )
+  it('leaves no byte of deleted rows and temporary tables in a small file', async () => {
+    await run(`CREATE TABLE staff (id int PRIMARY KEY, boss int REFERENCES staff (id), name text,
+        luck AS (random()));
+      INSERT INTO staff VALUES (1, NULL, 'stays'); INSERT INTO staff VALUES (2, 1, 'stays');
+      INSERT INTO staff VALUES (3, 2, 'stays'), (4, 2, 'forget.me');
+      CREATE SCHEMA pg_temp_0123456789abcdef;
+      CREATE TABLE pg_temp_0123456789abcdef.t AS SELECT 'temporary.row'; CHECKPOINT`)
+    await run('DELETE FROM staff WHERE id = 4')
+    const found = async () => (await readFile(path, 'latin1')).match(/forget\.me|temporary\.row/g)
+    expect(new Set(await found()).size).toBe(2)
+    expect(await compactFile(path)).toBeNull()
+    expect(await found()).toBeNull()
+    expect(await run('SELECT id, boss FROM staff ORDER BY id')).toBe('1,,2,1,3,2')
+  })
+
+  it('keeps a file that cannot be rewritten, and says why', async () => {
+    await run(`CREATE TABLE t (n int CHECK (current_setting('threads') = n));
+      SET threads = 3; INSERT INTO t VALUES (3)`)
     const before = await readFile(path)
-    expect((await compactFile(path)).problem).toContain('would differ in its rows')
+    expect(await compactFile(path)).toContain('CHECK constraint failed')
     expect(before.equals(await readFile(path))).toBe(true)
     expect(await readdir(folder)).toEqual(['shop.duckdb'])
   })

@@ -138,16 +138,17 @@ describe.skipIf(postgresBin === null)('the consistency of reads', () => {
     })
   })
 
-  it('gives those commits at another node only with consistency=strong', async () => {
+  it('gives those commits at another node too, unless a read asks for consistency=node', async () => {
     const reader = await open('pg2')
     await untilOnReplica(reader)
     await pause()
     await primary.sql(insert())
-    expect(await read('pg2', count())).toMatchObject({ n: 0, at: 'pg2' })
-    expect(await read('pg2', count(), 'consistency=strong')).toMatchObject({ n: 1, at: 'pg1' })
+    expect(await read('pg2', count(), 'consistency=node')).toMatchObject({ n: 0, at: 'pg2' })
+    expect(await read('pg2', count())).toMatchObject({ n: 1, at: 'pg1' })
     expect(await read('pg2', `/*+ rdb: consistency=strong */ ${count()}`)).toMatchObject({ n: 1 })
+    await reader.query("SET reedbase.consistency = 'node'")
     expect(await countIn(reader)).toBe(0)
-    await reader.query("SET reedbase.consistency = 'strong'")
+    await reader.query('RESET reedbase.consistency')
     expect(await countIn(reader)).toBe(1)
     await expect(reader.query("SET reedbase.consistency = 'firm'")).rejects.toMatchObject({
       code: '22023',
@@ -254,15 +255,16 @@ describe.skipIf(postgresBin === null)('the consistency of reads', () => {
     // A stall just before the deadline turns the refusal into a timeout.
     const outcome = await until('an outcome before the deadline', () =>
       nodeOf('pg2')
-        .query(count(), { database, timeoutMs: 2_000 })
+        .query(count(), { database, timeoutMs: 2_000, route: 'consistency=node' })
         .then(
           () => 'answered',
           ({ code }: { code: string }) => code !== 'ERR_QUERY_TIMEOUT' && code,
         ),
     )
     expect(outcome).toBe('ERR_TOO_STALE')
-    // The replica has everything that was committed through this node.
-    expect(await read('entry', count())).toMatchObject({ n: 0, at: 'pg2' })
+    // By default, reads get the answer that the failover will give.
+    for (const name of ['entry', 'pg2'] as const)
+      expect(await read(name, count())).toMatchObject({ n: 0, at: 'pg2' })
     await replica.promote()
     for (const name of NAMES) expect(await read(name, count())).toMatchObject({ n: 0, at: 'pg2' })
   })

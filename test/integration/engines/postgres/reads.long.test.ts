@@ -119,7 +119,10 @@ describe.skipIf(postgresBin === null)('reads of a PostgreSQL server', () => {
 
   it('cannot write, on a fresh connection nor on a used one', async () => {
     await server.sql(
-      "CREATE FUNCTION hide() RETURNS int VOLATILE LANGUAGE sql AS 'INSERT INTO items VALUES (-1) RETURNING id'; CREATE VIEW hidden AS SELECT hide()",
+      `CREATE FUNCTION put() RETURNS int LANGUAGE sql AS 'INSERT INTO items VALUES (-1) RETURNING id';
+       CREATE FUNCTION hide() RETURNS int STABLE LANGUAGE plpgsql
+         AS $$BEGIN EXECUTE 'SELECT p' || 'ut()'; RETURN 1; END$$;
+       CREATE VIEW hidden AS SELECT hide()`,
     )
     const fresh = await openPostgres({ database: 'items', url: server.url(), log: silentLog })
     try {

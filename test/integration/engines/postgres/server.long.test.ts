@@ -77,7 +77,7 @@ describe.skipIf(postgresBin === null)('PostgreSQL, a primary and its replica', (
 
   it('treat writes in a WITH clause, a function or a view as writes', async () => {
     await primary.sql(
-      "CREATE SEQUENCE taken; CREATE FUNCTION write_one() RETURNS int LANGUAGE sql VOLATILE AS 'INSERT INTO numbers VALUES (-1) RETURNING n'; CREATE FUNCTION twice(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT $1 * 2'; CREATE VIEW hidden AS SELECT write_one()",
+      "CREATE SEQUENCE taken; CREATE FUNCTION write_one() RETURNS int LANGUAGE sql VOLATILE AS 'INSERT INTO numbers VALUES (-1) RETURNING n'; CREATE FUNCTION twice(int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT $1 * 2'; CREATE FUNCTION hide() RETURNS int STABLE LANGUAGE plpgsql AS $$BEGIN EXECUTE 'SELECT write' || '_one()'; RETURN 1; END$$; CREATE VIEW hidden AS SELECT hide()",
     )
     for (const sql of [
       "SELECT nextval('taken')",
@@ -104,7 +104,7 @@ describe.skipIf(postgresBin === null)('PostgreSQL, a primary and its replica', (
     ]) {
       expect([sql, await onPrimary.classify(sql)]).toEqual([sql, 'read'])
     }
-    // The catalog does not look into views; the server finds out, and the engine remembers it.
+    // Computed SQL hides this write; the server finds out, and the engine remembers it.
     expect(await onPrimary.classify('SELECT * FROM hidden')).toBe('read')
     await expect(run(onPrimary, 'SELECT * FROM hidden')).rejects.toMatchObject({
       code: 'ERR_SQL',

@@ -2,7 +2,7 @@
  * A server that takes connections and then answers no more, as one whose host has lost its disk.
  */
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { ClientPool } from '../../../../src/engines/postgres/pool/client-pool.ts'
 import { parseConnectionTarget } from '../../../../src/engines/postgres/connections/connection-target.ts'
 import { PostgresTransaction } from '../../../../src/engines/postgres/connections/engine-transaction.ts'
@@ -104,6 +104,25 @@ describe('a PostgreSQL server that does not respond', () => {
     await pool.close()
   })
 
+  it.each(['refuses', 'drops'])('serves on an open connection if it %s new ones', async (how) => {
+    const { port } = server.address() as AddressInfo
+    const url = `postgres://mesh@127.0.0.1:${port}/d?connections=4&sslmode=disable`
+    const wide = new ClientPool(parseConnectionTarget('d', url), silentLog)
+    onTestFinished(() => wide.close())
+    const caller = new AbortController().signal
+    const open = await wide.acquire(caller)
+    if (how === 'refuses') server.close()
+    else answers = false
+    const turns = [1, 2].map(async () => {
+      const on = await wide.acquire(caller)
+      wide.release(on, 'clean')
+      return on === open
+    })
+    await until('both callers to wait', () => wide.waiting === 2)
+    wide.release(open, 'clean')
+    expect(await Promise.all(turns)).toEqual([true, true])
+  })
+
   it('does not block a cancelled transaction or the closing of the pool', async () => {
     const caller = new AbortController()
     const on = await pool.acquire(caller.signal)
@@ -119,7 +138,7 @@ describe('a PostgreSQL server that does not respond', () => {
       release: (state) => {
         pool.release(on, state)
       },
-      traitsOf: () => Promise.resolve(null),
+      savepointOf: () => Promise.resolve(null),
       start: () => Promise.reject(new Error('not asked for')),
     })
     begun.catch(() => undefined)

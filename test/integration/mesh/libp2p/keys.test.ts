@@ -248,6 +248,7 @@ describe('peers outside the mesh', () => {
         key: 0,
         denied: 0,
         junk: 0,
+        user: 0,
         [reason]: 3,
       })
       expect(warnings).toHaveLength(1)
@@ -312,7 +313,14 @@ describe('peers outside the mesh', () => {
       Buffer.concat([line('/multistream/1.0.0'), line(STRANGER_PROTOCOL), Buffer.from(text)]),
     )
     await until(() => to.counters().handshakesFailed === 1)
-    expect(to.counters().refused).toEqual({ version: 0, cluster: 0, key: 0, denied: 0, junk: 1 })
+    expect(to.counters().refused).toEqual({
+      version: 0,
+      cluster: 0,
+      key: 0,
+      denied: 0,
+      junk: 1,
+      user: 0,
+    })
     socket.destroy()
   })
 })

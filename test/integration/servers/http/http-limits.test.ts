@@ -178,7 +178,7 @@ describe('the log', () => {
   it.each([
     [null, true],
     ['correct-horse-battery', false],
-  ])('says whether every local user has access (token %s)', async (token, isOpen) => {
+  ])('says how other local users get in (token %s)', async (token, isOpen) => {
     const node = fakeNode({ listen: '127.0.0.1:0' })
     cleanups.push(async () => {
       for (const end of node.ended) await end()
@@ -188,7 +188,7 @@ describe('the log', () => {
       node.log.lines.find((text) => text.includes('Serving HTTP on http://127.0.0.1:')) ?? ''
     expect([
       line.startsWith('info'),
-      line.includes('open to every user of this host; set http.requireToken'),
+      line.includes('other Unix users need a token (rdb tokens:add)'),
     ]).toEqual([true, isOpen])
   })
 })

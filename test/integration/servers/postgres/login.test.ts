@@ -53,7 +53,7 @@ beforeEach(async () => {
         ask: () => Promise.resolve(NO_ANSWER),
         clock: node.inspection.clock,
       }),
-      roles: { warningFor: () => Promise.resolve(null), ignored: [] },
+      isOtherRole: () => Promise.resolve(false),
       find: () => Promise.resolve(null),
       checkServed: (name: string) =>
         Promise.resolve(name === 'away' ? { C: '57P03', M: 'not available' } : null),
@@ -65,6 +65,7 @@ beforeEach(async () => {
   clients = new Clients({
     inspection,
     users,
+    ownerSecret: null,
     observer: {
       handleLogin: (application) => ends.push(`login ${application}`),
       handleLogout: (application) => ends.push(`logout ${application}`),

@@ -76,18 +76,14 @@ describe.skipIf(postgresBin === null)('a client of a mesh', () => {
     expect((await logIn(node, 'ann', 'reedbase')).notices).toEqual([])
   })
 
-  it.each(NODES)('is warned at %s only if its name is another role of the server', async (node) => {
-    // After a second without the server's answer, a login goes on unwarned.
-    const warnings = await until('a login that the server answers in time', async () => {
-      const startedMs = performance.now()
-      const { notices } = await logIn(node, 'reporter')
-      return notices.length > 0 || performance.now() - startedMs < 990 ? notices : null
-    })
-    expect(warnings).toEqual([
-      `WARNING: this session runs as the node's role "app", not as "reporter"`,
-    ])
-    expect((await logIn(node, 'app')).notices).toEqual([])
-    expect((await logIn(node, 'ann')).notices).toEqual([])
+  it('runs as the role that it names, or is refused', async () => {
+    const roleOf = async (node: Node, user: string) =>
+      (await (await logIn(node, user)).client.query('SELECT current_user AS role'))
+        .rows[0] as unknown
+    expect(await roleOf('beside', 'reporter')).toEqual({ role: 'reporter' })
+    // The server's trust in one node does not extend to the clients of others.
+    await expect(roleOf('entry', 'reporter')).rejects.toThrow(/password/)
+    for (const node of NODES) expect(await roleOf(node, 'ann')).toEqual({ role: 'app' })
   })
 
   it.each([

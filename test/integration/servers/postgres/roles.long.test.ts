@@ -272,9 +272,9 @@ describe.skipIf(postgresBin === null).each(['in clear', 'by SCRAM'])('roles=serv
       await row('NOTIFY news')
     })
 
-    it("runs as the role where a node lacks the parameter, on the other nodes' servers", async () => {
+    it('runs as the role also where a node lacks the parameter', async () => {
       const { row } = await logIn(node, 'ann', { database: 'half' })
-      expect(await row(WHERE)).toMatchObject({ role: 'ann', port: primary.port })
+      expect(await row(WHERE)).toMatchObject({ role: 'ann' })
     })
   })
 

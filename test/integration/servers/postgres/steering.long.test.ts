@@ -108,14 +108,14 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
     expect.poll(async () => (await node.status()).pauses?.[0]?.waiting, SOON).toBe(waiting)
 
   it('shows who waits for a full pool, and ends the client that fills it', async () => {
-    const holder = await logIn(entry, 'holder', 'small')
-    const waiter = await logIn(beside, 'waiter', 'small')
+    const holder = await logIn(entry, 'holder', 'small', 'mesh')
+    const waiter = await logIn(beside, 'waiter', 'small', 'mesh')
     await logIn(entry, 'other')
     await holder.query(`BEGIN; ${INSERT}`)
     const answer = waiter.query('SELECT 1')
     const shown = await rows('FROM clients ORDER BY application')
     expect(shown).toMatchObject([
-      { node: 'entry', database: 'small', role: 'ann', state: 'idle in transaction' },
+      { node: 'entry', database: 'small', role: 'mesh', state: 'idle in transaction' },
       { node: 'entry', database: 'shop', state: 'idle', waiting_ms: null },
       { node: 'beside', state: 'waiting', waiting_ms: expect.any(Number) },
     ])
@@ -169,7 +169,7 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
 
   it('hides the clients and roles of others from a client that may not monitor', async () => {
     await (await logIn(beside, 'proved')).query('SELECT 1')
-    await logIn(entry, 'elsewhere', 'small')
+    await logIn(entry, 'elsewhere', 'small', 'mesh')
     const reader = await logIn(beside, 'reader', 'reedbase')
     expect((await reader.query('SELECT application, state FROM clients')).rows).toEqual([
       { application: 'reader', state: 'active' },
@@ -293,7 +293,7 @@ describe.skipIf(postgresBin === null)('seeing and steering clients', () => {
   it('pauses and resumes all PostgreSQL databases for *', async () => {
     const paused = async () =>
       (await beside.status()).pauses?.map(({ database }) => database).sort()
-    const holder = await logIn(beside, 'holder', 'small')
+    const holder = await logIn(beside, 'holder', 'small', 'mesh')
     await holder.query(`BEGIN; ${INSERT}`)
     const held = await entry.rdbHere(['db:pause', '*', '--timeout', '1s'])
     expect([held.code, held.stdout]).toEqual([1, expect.stringMatching(/holder.*db:resume '\*'/s)])

@@ -18,13 +18,6 @@ export const STORED_CODE = hex([
   ],
 ])
 
-/** Returns a function's name, its schema, and whether it is volatile. */
-export function catalogRowOf(name: string) {
-  const bare = name.replace('pg_catalog.', '')
-  const schema = /^(?:pg_|set_config)/.test(bare) ? 'pg_catalog' : 'public'
-  return [name, schema, VOLATILE.includes(bare) ? 't' : 'f']
-}
-
 /** Answers a read with the server's name, its role and the rows, as in `pg2 replica 1,2`. */
 class Connection extends ScriptedConnection {
   readonly #servers: Servers

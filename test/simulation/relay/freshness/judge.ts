@@ -192,17 +192,19 @@ export class Judge {
   }
 
   #dueAt({ atMs, all, ofNode }: Moment): Due {
-    const { servers, own } = this.#world
+    const { servers } = this.#world
+    const { received } = servers
     const { consistency, max_staleness: limit } = { ...this.#settings, ...this.#block?.settings }
-    const isStrongByDefault = own === null && servers.outage.untilMs < atMs
-    const usual = limit !== undefined ? 'eventual' : isStrongByDefault ? 'strong' : 'node'
-    const level = consistency ?? usual
+    const level = consistency ?? (limit === undefined ? 'latest' : 'eventual')
+    // The node learns the position of a write a moment later.
+    const isUntold = (one: Commit) => !received.includes(one) && servers.wasJustBeforeOutage(one)
     const oldMs = atMs - 1_000 * parseFloat(limit ?? 'Infinity')
     return [
-      ['own', [...this.#written]],
+      ['own', this.#written.filter((one) => level !== 'latest' || !isUntold(one))],
       ['carried', [...this.#carried]],
       ['block', this.#block?.mayWrite === true ? all : []],
       ['strong', level === 'strong' ? all : []],
+      ['latest', level === 'latest' ? all.filter((commit) => received.includes(commit)) : []],
       ['node', level === 'node' ? ofNode : []],
       ['age', all.filter((commit) => commit.atMs < oldMs)],
     ]

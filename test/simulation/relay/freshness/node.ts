@@ -29,7 +29,7 @@ import { ReadTimes } from '../../../../src/queries/routing/read-times.ts'
 import { readPosition, type Position } from '../../../../src/query-protocol/core/position.ts'
 import { testDatabases } from '../../../support/databases.ts'
 import { GATEWAY } from '../../../support/routing.ts'
-import { catalogRowOf, STORED_CODE, type Pool } from './connection.ts'
+import { STORED_CODE, type Pool } from './connection.ts'
 import { READS, type Login, type Program } from './programs.ts'
 import { lsnOf, positionOf, SYSTEM, type Server, type Servers } from './servers.ts'
 
@@ -83,7 +83,6 @@ function engineOf(server: Server, { servers, poolOf, clock, isPrimaryFar }: Surr
   const position = () => ask(() => positionOf(server))
   const lagMs = () => (!isReady() ? null : isPrimary() ? 0 : servers.stalenessMs)
   const classifier = new StatementClassifier(
-    async (_, [names]) => (names as string[]).map(catalogRowOf),
     async (sql) => (sql === CODE_QUERY ? STORED_CODE : 'code'),
     parser as never,
   )
@@ -116,6 +115,7 @@ function engineOf(server: Server, { servers, poolOf, clock, isPrimaryFar }: Surr
     counts: () => ({ running: 0, waiting: 0 }),
     ping: async () => (await position()) !== null,
     currentPosition: position,
+    receivedPosition: () => ask(() => positionOf({ ...server, log: servers.received })),
     whenPositionKnown: (finish) => void position().then(finish),
     commitsFor: async () => null,
     forgetProofs: ignore,
@@ -124,6 +124,7 @@ function engineOf(server: Server, { servers, poolOf, clock, isPrimaryFar }: Surr
       unmatched: [],
       stamp: async () => null,
       read: async () => null,
+      carry: async () => true,
     },
     standbys: async () => 'none' as const,
     reaches: async (text) => {
@@ -228,7 +229,7 @@ export async function startNode(around: Surroundings) {
   const partitions = { allows: () => true, refusalOf: () => null }
   const placement = new Placement({
     ...{ ...views, ...partitions, self: GATEWAY, routing: ROUTING, random, readTimes, retryBudget },
-    ...{ hedging: new Hedging(), waits: new Waits({ databases, retryBudget, clock }) },
+    ...{ hedging: new Hedging(), waits: new Waits(clock) },
     ...{ peerName: String, latencyTo, routeTo: () => null, requestProbes: ignore },
     ...{ forward: ignore as never, onDispatch: ignore, onOutcome: ignore, onDelivered: ignore },
     ping: async (peerId) => await databases.listedAt(peerId)?.ping(),

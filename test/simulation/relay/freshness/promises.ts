@@ -1,6 +1,7 @@
 /** What docs/guides/consistency.md promises a PostgreSQL client. Each has a test of its own. */
 
 export const PROMISES = {
+  latest: 'by default a read sees every commit that a failover would keep',
   strong: 'a strong read sees every commit',
   node: 'a read at the level node sees the commits through its node, and those of its own copy',
   age: 'a read sees every commit that is older than its max_staleness',

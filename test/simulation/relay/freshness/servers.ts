@@ -51,6 +51,8 @@ export class Servers {
   /** The statements that may write and have started at a primary, also in vain. */
   writesStarted = 0
   #isStreaming = true
+  /** Whether the crashed primary has not sent the commits that the replica does not show. */
+  #hasUnsent = false
 
   constructor(clock: Clock, note: (line: string) => void) {
     this.#clock = clock
@@ -60,6 +62,11 @@ export class Servers {
   /** Whether the primary takes commits, if only through other nodes. */
   get takesCommits() {
     return this.#isStreaming
+  }
+
+  /** The commits that have reached the replica, replayed or not. */
+  get received() {
+    return (this.#hasUnsent ? this.replica : this.primary).log
   }
 
   commit(row: number) {
@@ -115,10 +122,12 @@ export class Servers {
         this.#later(NOTICED_AFTER_MS, `${primary.name} is given up`, () => (primary.state = 'down'))
       return this.#later(forMs, `${primary.name} answers again`, () => this.#recover(primary))
     }
+    this.#hasUnsent = loses
     this.#change(`${primary.name} crashes`, () => (primary.state = 'down'))
     const what = kind === 'crash' ? `${primary.name} restarts` : `${this.replica.name} is promoted`
     this.#later(forMs, what, () => {
       if (loses) this.#loseUnsent(kind)
+      this.#hasUnsent = false
       primary.life++
       if (kind === 'crash') this.#recover(primary)
       else this.#promote()

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import {
   createDecoder,
-  decodeSettings,
+  decodeStoredSettings,
   encodingOfStart,
 } from '../../../../src/base/files/text-encoding.ts'
 
@@ -25,12 +25,21 @@ describe('text encodings', () => {
     expect(() => createDecoder(encoding, { fatal: true }).decode(bytes.subarray(0, -1))).toThrow(
       encoding,
     )
+    const invalid = Buffer.concat([bytes, Buffer.alloc(4, 0xff)])
+    expect(() => createDecoder(encoding, { fatal: true }).decode(invalid)).toThrow(
+      expect.objectContaining({ code: 'ERR_ENCODING_INVALID_ENCODED_DATA' }),
+    )
+    expect(createDecoder(encoding, { ignoreBOM: true }).decode(invalid)).toBe(
+      `${mark}${TEXT}\ufffd`,
+    )
   })
 
   it.each(['utf8', 'utf16le'] as const)(
-    'decodes settings in %s with carriage returns',
+    'decodes stored settings in %s with carriage returns',
     (encoding) => {
-      expect(decodeSettings(Buffer.from('\ufeff# a\r\rb: 1\r\n', encoding))).toBe('# a\n\nb: 1\r\n')
+      expect(decodeStoredSettings(Buffer.from('\ufeff# a\r\rb: 1\r\n', encoding))).toBe(
+        '# a\n\nb: 1\r\n',
+      )
     },
   )
 })

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { FreshReads } from '../../../../src/databases/copies/fresh-reads.ts'
 import { LocalCopy } from '../../../../src/databases/local/local-copy.ts'
 import { VirtualClock } from '../../../support/clock.ts'
+import { NO_OUTAGE } from '../../../support/databases.ts'
 import { fakeEngine } from '../../../support/fake-engine.ts'
 
 const [LOCAL, WRITTEN] = ['7/1/0/20', '7/1/0/50']
@@ -18,6 +19,7 @@ async function requiredBy(
   const [own, other] = [new LocalCopy(engine), { isPrimary: false, hasPositions: true }]
   const reads = new FreshReads({
     ...{ clock, self: { peerId: 'self' }, local: () => own, isPrimaryUp: () => true },
+    outage: NO_OUTAGE,
     primary: () => ({ system: '7', timeline: 1 }) as never,
     askCommitted: (finish) => void written.then(finish),
     askWritten: () => written,
@@ -59,6 +61,7 @@ describe('reads that leave the local replica for a near one', () => {
     const other = { isPrimary: false, hasPositions: true, roundTripMs: 0.3, reaches }
     const reads = new FreshReads({
       ...{ clock, self: { peerId: 'self' }, local: () => own, isPrimaryUp: () => true },
+      outage: NO_OUTAGE,
       primary: () => ({ system: '7', timeline: 1 }) as never,
       askCommitted: (finish) => finish(null),
       copies: { isReplicated: true, listed: [], copyAt: () => other as never },

@@ -3,6 +3,7 @@ import { FreshReads } from '../../../../src/databases/copies/fresh-reads.ts'
 import { permitAtPrimary } from '../../../../src/databases/copies/exemptions.ts'
 import { assertPermit, type Demand } from '../../../../src/databases/copies/gate.ts'
 import { VirtualClock } from '../../../support/clock.ts'
+import { NO_OUTAGE } from '../../../support/databases.ts'
 
 function setUp() {
   const clock = new VirtualClock()
@@ -21,6 +22,7 @@ function setUp() {
   }
   const reads = new FreshReads({
     ...{ clock, self: { peerId: 'self' }, local: () => null, isPrimaryUp: () => true },
+    outage: NO_OUTAGE,
     primary: () => ({ system: '7', timeline: 1 }) as never,
     askCommitted: (finish) => void Promise.resolve(state.committed).then(finish),
     copies: { isReplicated: true, listed: [], copyAt: () => replica as never },

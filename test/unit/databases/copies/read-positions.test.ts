@@ -8,7 +8,7 @@ import type { DatabaseRole } from '../../../../src/engines/engine.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 import { fakeEngine } from '../../../support/fake-engine.ts'
 
-function setUp(role: DatabaseRole | null, isHandingOver = false) {
+function setUp(role: DatabaseRole | null) {
   const clock = new VirtualClock()
   const mesh = { timeline: 1, primary: '7/1/0/50' as string | null, local: '7/1/0/20', asked: 0 }
   const currentPosition = (): Promise<string> => Promise.resolve(mesh.local)
@@ -16,8 +16,7 @@ function setUp(role: DatabaseRole | null, isHandingOver = false) {
   const peerId = role === 'primary' ? 'self' : 'primary'
   const inUse = { system: '7', peerId, name: peerId, sinceMs: 0, foundedMs: 0, term: 0 }
   const reads = new ReadPositions({
-    isPrimaryUp: () => !isHandingOver,
-    isHandingOver: () => isHandingOver,
+    isPrimaryUp: () => true,
     self: { peerId: 'self' },
     local: () => local,
     primary: () => ({ ...inUse, timeline: mesh.timeline }),
@@ -63,18 +62,6 @@ describe('the position that a read must see', () => {
     const { reads } = setUp('replica')
     expect(await reads.required('self', 'strong')).toBe('7/1/0/50')
     expect([reads.known('self', 'strong'), reads.known('self', 'node')]).toEqual([null, ''])
-  })
-
-  it('waits for the successor after a handover, but only for a while and once', async () => {
-    const { clock, mesh, reads } = setUp(null, true)
-    mesh.primary = null
-    const answers: unknown[] = []
-    void reads.required('peer', 'latest').then((position) => answers.push(position))
-    await settle()
-    await clock.pass(5_900)
-    expect(answers).toEqual([])
-    await clock.pass(200)
-    expect([...answers, await reads.required('peer', 'latest')]).toEqual(['', ''])
   })
 
   it('outlasts the primary only if the last write is covered', async () => {

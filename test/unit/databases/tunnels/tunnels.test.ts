@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import type { ServerLink } from '../../../../src/engines/postgres/links/server-link.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
+import { WINDOW_BYTES } from '../../../../src/base/streams/multiplexer/frames.ts'
 import { ServedTunnels } from '../../../../src/databases/tunnels/served-tunnels.ts'
 import { Tunnel } from '../../../../src/databases/tunnels/tunnel.ts'
 import { WaitingSessions } from '../../../../src/databases/tunnels/waiting-sessions.ts'
@@ -8,10 +9,8 @@ import { CodeReading } from '../../../../src/engines/postgres/links/code-reading
 import { PINNED_MAX, SLOTS, TunnelSlots } from '../../../../src/databases/tunnels/tunnel-slots.ts'
 import { Tunnels } from '../../../../src/databases/tunnels/tunnels.ts'
 import {
-  MOVABLE_TUNNELS_PROTOCOL,
   readTake,
   takenFrame,
-  TUNNEL_PROTOCOL,
   tunnelFrame,
   TunnelKind,
 } from '../../../../src/databases/tunnels/tunnel-frames.ts'
@@ -26,20 +25,12 @@ import { takeUnexpected } from '../../../support/unexpected-errors.ts'
 const GRACE_MS = 2
 const READY = new ServerMessages().readyForQuery('I').take()
 
-const UNKNOWN_PROTOCOL = new MeshError('ERR_PEER_UNREACHABLE', 'no stream', {
-  cause: Object.assign(new Error('no'), { name: 'UnsupportedProtocolError' }),
-})
-
-/** Sessions at one node and the server of another. An older peer takes a stream for each tunnel. */
-function open(
-  pieceBytes = 1 << 20,
-  way: 'movable' | 'multiplexed' | 'direct' | 'libp2p' = 'movable',
-) {
+/** Sessions at one node and the server of another. */
+function open(pieceBytes = 1 << 20) {
   const clock = new VirtualClock()
   const engine = lentServer({ database: 'sales' })
   const forbidden = new Set<string>()
   const streams: MemoryByteStream[] = []
-  const path = { isDirect: way !== 'libp2p' }
   const served = new ServedTunnels({
     engines: new Map([['sales', engine]]),
     permissions: {
@@ -58,7 +49,7 @@ function open(
       pieceBytes,
       remoteOfB: { kind: 'peer', peerId },
     })
-    served.acceptMovable(Object.assign(b, { isAlone }))
+    served.accept(Object.assign(b, { isAlone }))
     streams.push(Object.assign(a, { isAlone }))
     return a
   }
@@ -71,21 +62,8 @@ function open(
       )
     })
   const carriers = () => streams.filter(({ isClosed }) => !isClosed).map(({ isAlone }) => isAlone)
-  const openStream = (_peerId: string, protocol: string): Promise<MemoryByteStream> => {
-    if (way === 'movable') return Promise.resolve(openMovable(false))
-    if (
-      protocol === MOVABLE_TUNNELS_PROTOCOL ||
-      (protocol !== TUNNEL_PROTOCOL && way !== 'multiplexed')
-    )
-      return Promise.reject(UNKNOWN_PROTOCOL)
-    const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes })
-    if (protocol === TUNNEL_PROTOCOL) served.accept(b)
-    else served.acceptMany(b)
-    streams.push(Object.assign(a, { isAlone: path.isDirect }))
-    return Promise.resolve(a)
-  }
   const tunnels = new Tunnels({
-    streams: { open: openStream, openDirect: openStream, openAlone },
+    streams: { open: () => Promise.resolve(openMovable(false)), openAlone },
     log,
     nameOf: (peerId) => peerId,
     clock,
@@ -97,7 +75,7 @@ function open(
     const link = await tunnels.take('db2', { database: 'sales', access: 'read' }, receiver, signal)
     return { link, receiver, server: engine.links.at(-1) as LentLink }
   }
-  return { clock, engine, forbidden, served, streams, tunnels, take, path, dials, carriers }
+  return { clock, engine, forbidden, served, streams, tunnels, take, dials, carriers }
 }
 
 describe('a session with its own role', () => {
@@ -128,23 +106,14 @@ describe('a session with its own role', () => {
     expect(taken).not.toHaveBeenCalled()
   })
 
-  it('refuses the connection of an older peer, which ignores the role', async () => {
-    const openStream = (_peerId: string, protocol: string): Promise<MemoryByteStream> => {
-      if (protocol !== TUNNEL_PROTOCOL) return Promise.reject(UNKNOWN_PROTOCOL)
-      const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes: 1_000 })
-      b.onBytes(() => void b.send(takenFrame({ id: 1, reported: new Map() })))
-      return Promise.resolve(a)
-    }
-    const streams = { open: openStream, openDirect: openStream }
-    const tunnels = new Tunnels({
-      streams,
-      log,
-      nameOf: (peerId) => peerId,
-      clock: new VirtualClock(),
-    })
-    await expect(tunnels.take('db2', body, new HeldReceiver(), signal)).rejects.toThrow(
-      'does not have roles=server',
-    )
+  it('refuses a connection that the peer has opened as a different role', async () => {
+    const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes: 1_000 })
+    const deps = { clock: new VirtualClock(), others: new WaitingSessions<Tunnel>() }
+    const slot = await new TunnelSlots(() => undefined).acquire(signal)
+    const session = { receiver: new HeldReceiver(), slot, code: new CodeReading() }
+    const taking = new Tunnel(a, deps, () => undefined).take(body, session, signal)
+    b.send(takenFrame({ id: 1, reported: new Map(), user: 'mesh' }))
+    await expect(taking).rejects.toThrow('as a different role')
   })
 
   it.each([
@@ -242,7 +211,7 @@ describe('a session with the PostgreSQL server of a peer', () => {
     it('drops a peer that gives back a read after it has begun to answer', async () => {
       const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes: 1_000 })
       const tunnel = new Tunnel(
-        { stream: a, isScarce: false },
+        a,
         { clock: new VirtualClock(), others: new WaitingSessions() },
         () => undefined,
       )
@@ -250,7 +219,7 @@ describe('a session with the PostgreSQL server of a peer', () => {
       const slot = await new TunnelSlots(() => undefined).acquire(signal)
       const session = { receiver, slot, code: new CodeReading() }
       const taking = tunnel.take({ database: 'sales', access: 'read' }, session, signal)
-      b.send(takenFrame({ id: 1, reported: new Map(), checksLevel: true }))
+      b.send(takenFrame({ id: 1, reported: new Map() }))
       ;(await taking).writeIfLevel?.(Buffer.from('read'), '7/1')
       b.send(tunnelFrame(TunnelKind.data, Buffer.from('row')))
       b.send(tunnelFrame(TunnelKind.notLevel))
@@ -293,41 +262,6 @@ describe('a session with the PostgreSQL server of a peer', () => {
     expect([server.sent, cancelled.mock.calls.length]).toEqual(['next', 1])
   })
 
-  it.each(['a cancelled statement', 'a timeout'])(
-    'takes %s for the confirmation that an older peer does not send',
-    async (end) => {
-      const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes: 1_000 })
-      const [clock, seen] = [new VirtualClock(), { bytes: '' }]
-      const streams = {
-        open: (_peerId: string, protocol: string) =>
-          protocol === TUNNEL_PROTOCOL
-            ? Promise.resolve(memoryStreamPair({ windowBytes: 1_000, pieceBytes: 1_000 }).a)
-            : Promise.reject(UNKNOWN_PROTOCOL),
-        openDirect: () => Promise.resolve(a),
-      }
-      b.onBytes((bytes) => {
-        if (seen.bytes === '') b.send(takenFrame({ id: 1, reported: new Map() }))
-        seen.bytes += Buffer.from(bytes).toString()
-      })
-      const link = await new Tunnels({ streams, log, nameOf: String, clock }).take(
-        'db2',
-        { database: 'sales', access: 'read' },
-        new HeldReceiver(),
-        new AbortController().signal,
-      )
-      const cancelled = link.cancel()
-      link.write(Buffer.from('next'))
-      await settle()
-      expect(seen.bytes).not.toContain('next')
-      const error = new ServerMessages().error({ S: 'ERROR', C: '57014', M: 'cancelled' }).take()
-      if (end === 'a timeout') clock.advance(2_000)
-      else b.send(tunnelFrame(TunnelKind.data, error))
-      await cancelled
-      await settle()
-      expect(seen.bytes).toContain('next')
-    },
-  )
-
   it('learns whether the replica allows long reads', async () => {
     const { link, server } = await open().take()
     expect(link.state.allowsLongReads).toBe(false)
@@ -340,27 +274,29 @@ describe('a session with the PostgreSQL server of a peer', () => {
   })
 
   it('holds back whoever sends too fast', async () => {
-    const { take, streams } = open(undefined, 'direct')
+    const { take } = open()
     const { link, receiver, server } = await take()
     server.takesMore = false
-    expect(link.write(Buffer.alloc(5_000, 'x'))).toBe(false)
+    expect(link.write(Buffer.alloc(2 * WINDOW_BYTES, 'x'))).toBe(false)
     await settle()
-    expect(link.write(Buffer.alloc(5_000, 'y'))).toBe(false)
+    expect(link.write(Buffer.alloc(2 * WINDOW_BYTES, 'y'))).toBe(false)
     await settle()
-    expect(server.sent).toHaveLength(5_000)
+    expect(server.sent.length).toBeLessThan(3 * WINDOW_BYTES)
     server.takesMore = true
     server.receiver.handleDrained()
     await settle()
-    expect(server.sent).toHaveLength(10_000)
+    await expect.poll(() => server.sent.length).toBe(4 * WINDOW_BYTES)
     expect(receiver.drained).toBeGreaterThan(0)
     link.pause()
-    expect(streams.at(-1)?.isPaused).toBe(true)
-    server.answer(Buffer.alloc(2_000, 'z'))
+    server.answer(Buffer.alloc(2 * WINDOW_BYTES, 'z'))
     await settle()
     expect([server.calls, receiver.received]).toEqual([['pause'], ''])
     link.resume()
     await settle()
-    expect([server.calls, receiver.received.length]).toEqual([['pause', 'resume'], 2_000])
+    expect([server.calls, receiver.received.length]).toEqual([
+      ['pause', 'resume'],
+      2 * WINDOW_BYTES,
+    ])
   })
 
   it('leaves nothing on the connection, and the next one uses the same stream', async () => {
@@ -644,30 +580,22 @@ describe('a session that finds all slots in use', () => {
 })
 
 describe('tunnels', () => {
-  it.each([
-    [PINNED_MAX, 'multiplexed'],
-    [PINNED_MAX, 'direct'],
-    [75, 'libp2p'],
-  ] as const)('let %i sessions pin, and leave slots for others (%s)', async (max, way) => {
-    const { take } = open(undefined, way)
+  it('let a bounded number of sessions pin, and leave slots for others', async () => {
+    const { take } = open()
     let pinned = 0
     for (let { link } = await take(); link.mayPin(); { link } = await take()) {
       link.pin()
       pinned++
     }
-    expect(pinned).toBe(max)
+    expect(pinned).toBe(PINNED_MAX)
     expect((await take()).link.mayPin()).toBe(false)
   })
 
-  it.each([
-    ['movable', 1],
-    ['multiplexed', 1],
-    ['direct', 20],
-  ] as const)('of 20 sessions take connections: %s, %i', async (way, connections) => {
-    const { take, streams } = open(undefined, way)
+  it('of 20 sessions share one connection', async () => {
+    const { take, streams } = open()
     await Promise.all(Array.from({ length: 20 }, () => take()))
     await settle()
-    expect(streams.filter(({ isClosed }) => !isClosed)).toHaveLength(connections)
+    expect(streams.filter(({ isClosed }) => !isClosed)).toHaveLength(1)
   })
 
   it('take a new connection after theirs has broken', async () => {
@@ -729,20 +657,6 @@ describe('tunnels', () => {
     expect([carriers(), served.borrowed]).toEqual([[], 0])
   })
 
-  it('to an older peer leave a stream of libp2p only for a direct one', async () => {
-    const { take, carriers, clock, path } = open(undefined, 'multiplexed')
-    path.isDirect = false
-    await take()
-    clock.advance(61_000)
-    await take()
-    await settle()
-    expect(carriers()).toEqual([false])
-    path.isDirect = true
-    clock.advance(61_000)
-    await take()
-    expect(carriers()).toEqual([false, true])
-  })
-
   it('close when no session needs them', async () => {
     const { take, clock, streams } = open()
     const { link } = await take()
@@ -750,27 +664,5 @@ describe('tunnels', () => {
     clock.advance(61_000)
     await settle()
     expect(streams.every(({ isClosed }) => isClosed)).toBe(true)
-  })
-
-  it('are not opened to a node that does not know them', async () => {
-    let directs = 0
-    const tunnels = new Tunnels({
-      streams: {
-        open: () => Promise.reject(UNKNOWN_PROTOCOL),
-        openDirect: () => Promise.reject(new Error(`direct ${++directs}`)),
-      },
-      log,
-      nameOf: () => 'db9',
-      clock: new VirtualClock(),
-    })
-    const { signal } = new AbortController()
-    await expect(
-      tunnels.take('p', { database: 'sales', access: 'read' }, new HeldReceiver(), signal),
-    ).rejects.toMatchObject({
-      code: 'ERR_NOT_SERVING',
-      message:
-        'db9 runs an older version, which does not lend its PostgreSQL server to other nodes',
-    })
-    expect(directs).toBe(0)
   })
 })

@@ -30,7 +30,7 @@ describe('a question about a position', () => {
     expect(ways).toEqual(['message'])
   })
 
-  it('takes a stream to an older node, and tries a message again later', async () => {
+  it('takes a stream to a node without the handler, and tries a message again later', async () => {
     const details = { handled: 'no' }
     const { ways, time, ask } = open(new MeshError('ERR_NO_HANDLER', 'old', { details }))
     expect([await ask(), await ask()]).toEqual([POSITION, POSITION])

@@ -26,7 +26,7 @@ describe('a Citus server', () => {
 })
 
 describe('a worker whose catalog approves of every name', () => {
-  const classifier = new StatementClassifier(() => Promise.resolve(null))
+  const classifier = new StatementClassifier()
   afterAll(() => classifier.close())
   const fits = async (sql: string, answer: string | null = 't'): Promise<boolean | null> =>
     await new WorkerStatements(() => Promise.resolve(answer)).fit(await classifier.formsOf(sql))

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest'
-import { PositionRequests } from '../../../../src/databases/writer/position-requests.ts'
 import {
   decodeCommitQuestion,
   decodeCommits,
@@ -11,8 +10,7 @@ import {
   type Commits,
   RecentCommits,
 } from '../../../../src/engines/postgres/commits/recent-commits.ts'
-import { settle, VirtualClock } from '../../../support/clock.ts'
-import { silentLog } from '../../../support/log.ts'
+import { settle } from '../../../support/clock.ts'
 
 const at = (lsn: number) => ({ system: '7', timeline: 1, lsn: BigInt(lsn) })
 const question = (lsn: number) => ({ wanted: at(lsn), replayed: 50n, endedBelow: 10n })
@@ -135,21 +133,4 @@ it('questions and lists travel unchanged', () => {
     expect(decodeCommits(Buffer.from(encodeCommits(one)))).toEqual(one)
   for (const text of ['', '0/1:slow:1,', '0/1:slow:x', '0/1:fast:'])
     expect(decodeCommits(Buffer.from(text))).toBeNull()
-})
-
-it.each([
-  ['7/1/0/A', []],
-  ['7/1/0/B', undefined],
-  ['7/2/0/A', undefined],
-])('an older primary whose next transaction is %s gives the list %j', async (next, ids) => {
-  const request = (_to: unknown, _type: unknown, bytes: unknown) =>
-    Promise.resolve(Buffer.from(String(bytes).endsWith('next-transaction') ? next : ''))
-  const requests = new PositionRequests({
-    mesh: { connectedPeers: () => ['a'], request: () => Promise.reject(new Error('no stream')) },
-    messages: { request },
-    nameOf: String,
-    clock: new VirtualClock(),
-    log: silentLog,
-  })
-  expect((await requests.askCommits('a', 'shop', question(60)))?.ids).toEqual(ids)
 })

@@ -48,7 +48,7 @@ describe('errors of the server', () => {
         { ...read, isOverdue: true },
         'ERR_QUERY_TIMEOUT',
       ],
-      [failure('57014'), read, 'ERR_NOT_SERVING'],
+      [failure('57014'), read, 'ERR_SQL'],
       [failure('3D000'), { ...read, isConnecting: true }, 'ERR_NOT_SERVING'],
     ]
     for (const [error, run, code] of cases)

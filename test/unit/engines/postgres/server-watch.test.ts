@@ -83,6 +83,17 @@ describe('the watch over a server', () => {
     expect(server.connections).toBe(1)
   })
 
+  it('a replica that loses its receiver keeps its timeline until its server restarts', async () => {
+    server.row.push(...lineage)
+    await watch.start()
+    server.row = ['t', '0/10', '0/10', '12.5', 'f', null, '77', '1', '1000']
+    await watch.poll()
+    expect(watch.state.history).toBe('77/2')
+    server.row = ['t', '0/10', '0/10', '12.5', 'f', null, '77', '1', '2000']
+    await watch.poll()
+    expect(watch.state.history).toBe('77/1')
+  })
+
   it('polls every 100 ms while the database has no primary, and less often after 5 minutes', async () => {
     await watch.start()
     isPrimaryMissing = true

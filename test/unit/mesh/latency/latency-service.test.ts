@@ -9,6 +9,7 @@ import { createRecordingLog } from '../../../support/log.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 
 const node = (name: string, changes: Partial<NodeView> = {}): NodeView => ({
+  timedOut: false,
   name,
   peerId: name,
   type: 'remote',

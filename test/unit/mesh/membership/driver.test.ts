@@ -26,6 +26,7 @@ import {
 import { claimUpdate, createTestRecord, createTestSigner } from '../../../support/member-records.ts'
 import { MemoryDatagramNetwork } from '../../../support/memory-datagrams.ts'
 import { settle, until, VirtualClock } from '../../../support/clock.ts'
+import { OldPeers } from '../../../../src/mesh/membership/access/old-peers.ts'
 import { silentLog } from '../../../support/log.ts'
 
 class Node {
@@ -80,6 +81,12 @@ class Node {
       random: createRandom(port),
       log: silentLog,
       mayRemove: () => true,
+      oldPeers: new OldPeers({
+        incarnationOf: () => undefined,
+        handleChange: () => undefined,
+        clock: world.clock,
+        log: silentLog,
+      }),
       verifier: createRecordVerifier(),
       addresses: new MemberAddresses({
         datagrams,

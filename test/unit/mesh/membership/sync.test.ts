@@ -22,6 +22,7 @@ import {
 } from '../../../../src/mesh/membership/wire/signatures.ts'
 import { encodeSyncAnswer } from '../../../../src/mesh/membership/wire/sync.ts'
 import { createTestRecord, createTestSigner } from '../../../support/member-records.ts'
+import { OldPeers } from '../../../../src/mesh/membership/access/old-peers.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 import { silentLog } from '../../../support/log.ts'
 
@@ -66,6 +67,12 @@ class Node {
       random: createRandom(index + 1),
       log: silentLog,
       mayRemove: () => true,
+      oldPeers: new OldPeers({
+        incarnationOf: () => undefined,
+        handleChange: () => undefined,
+        clock,
+        log: silentLog,
+      }),
       verifier: createRecordVerifier(),
       isAllowed: (peerId) => !this.denied.has(peerId),
       perform: () => undefined,

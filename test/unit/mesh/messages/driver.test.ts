@@ -257,15 +257,6 @@ describe('messages between two nodes', () => {
     expect(await b.service.request(receiver('b'), 'job')).toBe('job')
   })
 
-  it('fail at once at a node of a version without them', async () => {
-    const { network, a } = await pair()
-    network.node('b')
-    await expect(a.service.send(receiver('b'), 'job')).rejects.toMatchObject({
-      code: 'ERR_PEER_VERSION',
-      message: 'B runs a version without messages, so the message job was not sent',
-    })
-  })
-
   it('are refused before too many wait, and when their type or body is not allowed', async () => {
     const { network, a } = await pair()
     network.remove('b')

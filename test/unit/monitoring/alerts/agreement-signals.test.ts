@@ -17,7 +17,7 @@ it.each([
   }))
   const spareVoters = voters.filter(({ isUp }) => isUp).length - (voters.length + 1) / 2
   const coordination = { group: 'f', term: 1, leader: null, voters, spareVoters }
-  const signals = agreementSignals('n0', { coordination, tokenProblem: 'restored' }, [])
+  const signals = agreementSignals('n0', { etcd: null, coordination, tokenProblem: 'restored' }, [])
   expect(signals.map(({ rule }) => rule)).toEqual(['noLeader', 'leasesRefused'])
   // Tokens cannot be raised without a leader, so the second signal names no command yet.
   const commands = signals.flatMap(({ remedy = 'rdb default' }) => commandsIn(remedy))

@@ -7,7 +7,11 @@ import { avoidedCopy } from '../../../support/avoided-copy.ts'
 function signalsOf(code: TroubleCode, changes: Partial<DatabaseCopyView> = {}) {
   const copy = { peerId: 'b', node: 'b', isLocal: false, role: 'replica', ready: true }
   const copies = [{ ...copy, engine: 'postgres', ...changes }]
-  return avoidedSignals('a', [avoidedCopy({ code })], [{ name: 'shop', path: null, copies }])
+  return avoidedSignals(
+    'a',
+    [avoidedCopy({ code })],
+    [{ differences: [], name: 'shop', path: null, copies }],
+  )
 }
 
 it('repeats the words of the list, and names the node to look at', () => {

@@ -12,7 +12,7 @@ function signalsOf(given: Partial<ReplicationView>): string[] {
     ...given,
   }
   const copy = { name: 'sales', role: 'replica', engine: 'duckdb', ready: true, lagMs: null }
-  return followerSignals('b', { databases: [{ ...copy, replication }] }).map(
+  return followerSignals('b', { databases: [{ problem: null, ...copy, replication }] }).map(
     ({ rule, value, detail = '', remedy = '' }) => `${rule} ${value} ${detail} ${remedy}`.trim(),
   )
 }

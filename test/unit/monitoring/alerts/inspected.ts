@@ -54,6 +54,7 @@ export function inspected(settings: object = {}) {
       partition: figures.partition,
       coordination: figures.coordination,
       etcd: figures.etcd,
+      ...{ listedServers: [], refusedPrimaries: [], pauses: [], transactionsInDoubt: [] },
     }) as unknown as NodeStatusView
   const members = () =>
     figures.peers.map(({ name, p99Ms, state = 'alive', sinceWallMs = 0, databases = [] }) => ({

@@ -28,6 +28,7 @@ function member(
 /** A database with a copy on each node; `!` marks one that is not ready, `*` a primary. */
 function database(...copies: readonly string[]): DatabaseView {
   return {
+    differences: [],
     name: 'users',
     path: null,
     copies: copies.map((text) => ({
@@ -47,7 +48,7 @@ function reported(
   partition: MeshFacts['partition'] = null,
 ): string[] {
   return meshSignals({
-    status: { databases: [] },
+    status: { coordination: null, etcd: null, databases: [] },
     members,
     databases,
     events: [],
@@ -165,7 +166,7 @@ describe('meshSignals', () => {
 
 it('does not advise rdb restart alone for a member that may be frozen', () => {
   const remedies = meshSignals({
-    status: { databases: [] },
+    status: { coordination: null, etcd: null, databases: [] },
     members: [member('a', 'alive', []), member('b', 'failed', [{}], { mayHang: true })],
     databases: [],
     events: [],

@@ -20,6 +20,7 @@ it.each<[Partial<TakeoverView>, Partial<ReplicationView>, string[]]>([
     ...given,
   }
   const copy = { name: 'sales', role: 'primary', engine: 'duckdb', ready: true, lagMs: null }
-  const signals = takeoverSignals('a', { databases: [{ ...copy, replication }] })
+  const databases = [{ problem: null, ...copy, replication }]
+  const signals = takeoverSignals('a', { databases, coordination: null, etcd: null })
   expect(signals.map(({ rule, detail }) => `${rule}: ${detail}`)).toEqual(expected)
 })

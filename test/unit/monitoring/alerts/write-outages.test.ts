@@ -31,7 +31,15 @@ it.each<[string, object, object[], RegExp[]]>([
   ['a pause', { pauses: [{ database: 'shop' }] }, [], [/^shop is paused$/]],
   ['a database once', { databases: refusing, pauses: [{ database: 'shop' }] }, [], [/quorum/]],
 ])('lists %s', (_name, changes, databases, expected) => {
-  const status = { databases: [], quorum, ...changes }
+  const status = {
+    databases: [],
+    listedServers: [],
+    refusedPrimaries: [],
+    transactionsInDoubt: [],
+    pauses: [],
+    quorum,
+    ...changes,
+  }
   expect(writeOutages('a', fake({ status, members: [], databases }))).toEqual(
     expected.map((text) => expect.stringMatching(text)),
   )

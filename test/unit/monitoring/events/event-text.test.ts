@@ -22,6 +22,7 @@ const event = (
   probeMs: null,
   suspicionMs: null,
   record: {
+    labels: {},
     peerId: 'c',
     name: 'db3',
     incarnation: 1,

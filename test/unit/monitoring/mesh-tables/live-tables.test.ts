@@ -34,7 +34,7 @@ function rowsOf(
       statementCosts: { list: () => [], costliest: () => ({}) },
       recentQueries: () => [],
       slowQueries: () => [],
-      status: () => ({}),
+      status: () => ({ coordination: null }),
       ...inspection,
     },
   }
@@ -234,6 +234,7 @@ describe('tables of the running node', () => {
     }
     const databases = (): ReturnType<LiveSources['inspection']['databases']> => [
       {
+        differences: [],
         name: 'users',
         path: '/data/users',
         copies: [copy, { ...copy, peerId: 'peer-far', node: 'far', isLocal: false }],

@@ -1,6 +1,16 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import {
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  rm,
+  stat,
+  symlink,
+  truncate,
+  writeFile,
+} from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -11,12 +21,11 @@ import { readGroup, writeGroup } from '../../../../src/coordination/group/group-
 import { writeSavedRole } from '../../../../src/databases/replication/handover/saved-role.ts'
 import { writeHistory } from '../../../../src/databases/replication/source/history-file.ts'
 import { loadOrCreateIdentity } from '../../../../src/mesh/identity.ts'
-import { encodeArchive, type Manifest } from '../../../../src/node/backup/archive.ts'
+import { encodeArchive, type Manifest, readArchive } from '../../../../src/node/backup/archive.ts'
 import { type BackupOptions, writeBackup } from '../../../../src/node/backup/backup.ts'
 import { checkAtStart } from '../../../../src/node/backup/folder-check.ts'
 import { FOLDER_CONTENTS } from '../../../../src/node/backup/folder-contents.ts'
 import { restoreBackup } from '../../../../src/node/backup/restore.ts'
-import { decodeHeader, encodeHeader } from '../../../../src/node/backup/tar.ts'
 import { readStartFile, writeStartFile } from '../../../../src/node/restarts/start-file.ts'
 import {
   loadHttpTokens,
@@ -106,6 +115,17 @@ describe('a backup', () => {
     expect(await readdir(folder)).toEqual(['b.tar', 'old'])
   })
 
+  it.each(['at once', 'midway'])('fails with the error of a file that fails %s', async (when) => {
+    const manifest = await backUp()
+    async function* chunks(): AsyncGenerator<Uint8Array> {
+      if (when === 'midway') yield Buffer.alloc(1)
+      await Promise.reject(new Error('the disk is gone'))
+    }
+    const file = { name: 'a', content: { sizeBytes: 2, chunks: chunks() }, modifiedWallMs: 0 }
+    const archive = encodeArchive(manifest, Readable.from([file]))
+    await expect(writeFile(at('c.tar'), archive)).rejects.toThrow('the disk is gone')
+  })
+
   it('leaves the earlier one as it was when it fails', async () => {
     await backUp()
     const before = await readFile(at('b.tar'))
@@ -131,6 +151,14 @@ describe('a restore', () => {
       await expect(restore()).rejects.toMatchObject({ code: 'ERR_BACKUP_FILE' })
       expect(existsSync(at('new'))).toBe(false)
     }
+  })
+
+  it('refuses a link', async () => {
+    await backUp()
+    execFileSync('tar', ['-xf', 'b.tar', 'reedbase-backup.json'], { cwd: folder })
+    await symlink(folder, at('history'))
+    execFileSync('tar', ['-cf', 'b.tar', 'reedbase-backup.json', 'history'], { cwd: folder })
+    await expect(restore()).rejects.toThrow('"history" is not a plain file')
   })
 
   it('refuses a later format, and names that a data folder must not get', async () => {
@@ -281,6 +309,45 @@ describe('the DuckDB files of a data folder', () => {
     })
   })
 
+  describe('include a primary elsewhere,', () => {
+    const config = 'databases:\n  far: { path: ../srv/far.duckdb, role: primary }\n'
+    const restored = 'new/databases/restored/far/far.duckdb'
+    async function backUpFar() {
+      await put('old/reedbase.yaml', config)
+      const [configPath, path] = [at('old/reedbase.yaml'), at('srv/far.duckdb')]
+      const knownDatabases = [{ name: 'far', path, isPrimary: true }]
+      return await backUp({
+        configPath,
+        optionFiles: [configPath],
+        databasePaths: [path],
+        knownDatabases,
+      })
+    }
+
+    it('which comes back into the data folder if it is gone', async () => {
+      await put('srv/far.duckdb', duck('far'))
+      await put('srv/far.duckdb.wal', 'log')
+      expect((await backUpFar()).gaps).toEqual([])
+      await rm(at('srv'), { recursive: true })
+      await restore()
+      expect([await read(restored), await read(`${restored}.wal`)]).toEqual([duck('far'), 'log'])
+      expect(await read('new/reedbase.yaml')).toContain(at(restored))
+      expect((await backUp({ dataDir: at('new') })).outsideFiles).toEqual([])
+    })
+
+    it('which stays in use if it is still there', async () => {
+      await put('srv/far.duckdb', duck('far'))
+      await backUpFar()
+      expect((await restore()).databases).toEqual([shop])
+      expect([existsSync(at(restored)), await read('new/reedbase.yaml')]).toEqual([false, config])
+    })
+
+    it('or the backup fails', async () => {
+      await expect(backUpFar()).rejects.toThrow(/the primary of far cannot be saved/)
+      expect(existsSync(at('b.tar'))).toBe(false)
+    })
+  })
+
   it('come back under the paths that the settings name', async () => {
     const config = `databases:\n  # mine\n  shop: ${at(`link/${shop}`)}\n  far: /srv/far.duckdb\n`
     await symlink(at('old'), at('link'))
@@ -374,14 +441,24 @@ describe('the DuckDB files of a data folder', () => {
     })
   })
 
-  it('may be larger than 8 GiB', () => {
-    const header = { name: shop, sizeBytes: 2 ** 40 + 1, modifiedWallMs: 0 }
-    expect(decodeHeader(encodeHeader(header))).toEqual(header)
-    const { stdout } = spawnSync('tar', ['-tvf', '-'], {
-      input: encodeHeader(header),
-      encoding: 'utf8',
-    })
-    expect(stdout).toContain(String(header.sizeBytes))
+  it('may be larger than 8 GiB', async () => {
+    const manifest = await backUp()
+    const sizeBytes = 2 ** 33 + 1
+    const chunks = Readable.from([Buffer.alloc(2 ** 20), Buffer.alloc(2 ** 20)])
+    const files = Readable.from([{ name: shop, content: { sizeBytes, chunks }, modifiedWallMs: 0 }])
+    // The archive's start is enough for the header, and a sparse file gives it its length.
+    const start: Uint8Array[] = []
+    for await (const chunk of encodeArchive(manifest, files)) {
+      if (chunk.length === 2 ** 20) break
+      start.push(chunk)
+    }
+    await put('b.tar', Buffer.concat(start))
+    await truncate(at('b.tar'), sizeBytes + 2 ** 20)
+    const { stdout } = spawnSync('tar', ['-tvf', at('b.tar')], { encoding: 'utf8' })
+    expect(stdout).toContain(String(sizeBytes))
+    const refuse = ({ content }: { content: { sizeBytes: number } }): Promise<void> =>
+      Promise.reject(new Error(`${content.sizeBytes} bytes`))
+    await expect(readArchive(at('b.tar'), refuse)).rejects.toThrow(`${sizeBytes} bytes`)
   })
 })
 

@@ -1,10 +1,7 @@
 /** `--follow`, beside `--db`, variables and the configuration file. */
 import { describe, expect, it } from 'vitest'
-import {
-  loadNodeConfiguration,
-  type OptionSources,
-  parseNodeOptions,
-} from '../../../../src/node/config/options.ts'
+import { loadNodeConfiguration, parseNodeOptions } from '../../../../src/node/config/options.ts'
+import type { OptionSources } from '../../../../src/node/config/sources.ts'
 import { withoutDatabase, withoutSettings } from '../../../../src/node/config/start-flags.ts'
 
 const sources = (flags: OptionSources['flags'], env = {}): OptionSources => ({

@@ -135,6 +135,7 @@ function setUp({
     isDraining: () => false,
     databases: () => [
       {
+        differences: [],
         name: 'users',
         path: null,
         copies: [

@@ -77,7 +77,7 @@ export class SettingsMesh {
     const identity = await identityOf(name)
     const peerId = identity.publicKey.toString()
     const log = createRecordingLog()
-    const { options, ...known } = await optionsAtStart(parseOwnOptions(own, '/'), dataDir)
+    const { options, ...known } = await optionsAtStart(parseOwnOptions(own, '/'), dataDir, log)
     const settings = presentSettings(known.knownSettings.records)
     const reloading = new Reloading({ own: known.own, configuration: null, settings, log })
     const served = new Map<string, string>()

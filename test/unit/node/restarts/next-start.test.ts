@@ -2,7 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { loadNodeConfiguration, type OptionSources } from '../../../../src/node/config/options.ts'
+import { loadNodeConfiguration } from '../../../../src/node/config/options.ts'
+import type { OptionSources } from '../../../../src/node/config/sources.ts'
 import { withAbsolutePaths, withChange } from '../../../../src/node/config/start-flags.ts'
 import { NextStart } from '../../../../src/node/restarts/next-start.ts'
 

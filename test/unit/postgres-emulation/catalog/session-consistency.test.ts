@@ -21,7 +21,7 @@ it.each([
   }
   const settings = { after: '', hintsOf: () => hints, get: () => 'UTC' }
   const deps = { inspection, login: { database: 'shop' }, rights: null }
-  const requests = new SessionRequests(deps as never, settings as never)
+  const requests = new SessionRequests(deps as never, settings as never, () => false)
   const { signal } = new AbortController()
   const session = { user: 'app', readerFor: (sql: string) => requests.readerFor(sql, () => signal) }
   const catalog = openCatalog(inspection as never, 'shop', session)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { LruMap } from '../../../../src/base/core/lru-map.ts'
+import { createCache } from '../../../../src/base/core/cache.ts'
 import type { StatementPlan } from '../../../../src/postgres-emulation/catalog/types.ts'
 import {
   KeptPlans,
@@ -12,7 +12,7 @@ async function plannings(sql: string): Promise<number> {
   let count = 0
   const plan = { kind: 'mesh', sql, draws: { list: [] }, typed: { rebind: () => [] } }
   const plans = new KeptPlans({
-    shared: new LruMap(8),
+    shared: createCache(8),
     types: { version: 1 },
     database: 'shop',
     session: { user: 'me' },

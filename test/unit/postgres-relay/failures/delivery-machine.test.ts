@@ -15,6 +15,7 @@ const request = new Request(
   { textOf: () => undefined, statements: { known: () => null } },
 )
 const lossOf = (changes: Partial<Loss> = {}): Loss => ({
+  kind: 'ended',
   batches: { ended: 1, isOpen: false },
   request,
   texts: null,
@@ -36,6 +37,18 @@ describe('lost messages', () => {
     }
     machine.handleLost(lossOf())
     expect(machine.handleKinds([READ])).toMatchObject({ kind: 'fail', report: { C: '40001' } })
+  })
+
+  it.each([
+    ['lost', null, '40001'],
+    ['crashed', '57P02', '57P02'],
+  ] as const)('of a read fail when a second connection is %s', (kind, doubt, code) => {
+    const machine = new DeliveryMachine()
+    machine.handleLost(lossOf({ kind }))
+    expect(machine.handleKinds([READ])).toEqual({ kind: 'resend' })
+    expect([machine.takeResend(), machine.doubt?.['C'] ?? null]).toEqual([request, doubt])
+    machine.handleLost(lossOf({ kind }))
+    expect(machine.handleKinds([READ])).toMatchObject({ kind: 'fail', report: { C: code } })
   })
 
   it.each([

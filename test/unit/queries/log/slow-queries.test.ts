@@ -47,10 +47,18 @@ describe('SlowQueries', () => {
 
   it('keeps and logs each with its plan', async () => {
     const { queries, kept, handle, lines } = slowQueries()
-    await handle(1, 'SELECT *\n  FROM t')
+    await handle(1, "SELECT *\n  FROM t WHERE a = 'ann' -- 42")
     expect(kept).toMatchObject([{ id: 1, plan: 'SCAN', planProblem: null }])
     expect(queries.recent()).toEqual(kept)
-    expect(lines()).toEqual(['warn slow query on users: 3.2s, 1 row, ran on near: SELECT * FROM t'])
+    expect(lines()).toEqual([
+      'warn slow query on users: 3.2s, 1 row, ran on near: SELECT * FROM t WHERE a = ?',
+    ])
+  })
+
+  it('logs nothing after a string whose end depends on a setting', async () => {
+    const { handle, lines } = slowQueries()
+    await handle(1, String.raw`SELECT 'it\'s ann', 1`)
+    expect(lines()).toEqual([expect.stringMatching(/: SELECT \?$/)])
   })
 
   it('keeps a sample when every query is slow, and logs ten a minute', async () => {

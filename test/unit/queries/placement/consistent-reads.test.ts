@@ -114,15 +114,14 @@ describe('a statement of a read-only transaction', () => {
     const reads = new TransactionReads(
       readOf({
         ...{ engineKindAt: () => engine, knownRequiredAt: () => null, requiredAt },
-        ...{ reaches: () => Promise.resolve(copy.isLevel), handleSeenAt: () => undefined },
+        ...{ reaches: () => Promise.resolve(copy.isLevel) },
       }),
-      {},
     )
     const run = async (sql = 'SELECT 1', aborts = signal, fails = false) => {
       const permit = await reads.admit({ sql, timeoutMs: 0 } as QueryRequest, aborts)
       const answer = () =>
         fails ? Promise.reject(errorOf('ERR_SQL')) : Promise.resolve({} as never)
-      await reads.run({ sql }, permit, null, answer)
+      await reads.run({ sql }, permit, answer)
     }
     return { copy, run, requiredAt }
   }

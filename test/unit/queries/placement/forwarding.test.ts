@@ -1,33 +1,21 @@
 import { describe, expect, it } from 'vitest'
-import { Hedging, type HedgingOptions } from '../../../../src/queries/routing/core/hedging.ts'
-import { RetryBudget } from '../../../../src/queries/routing/core/retry-budget.ts'
+import type { HedgingOptions } from '../../../../src/queries/routing/core/hedging.ts'
 import { MeshError, type ErrorCode } from '../../../../src/base/errors.ts'
-import {
-  type ForwardInput,
-  Forwarding,
-  type ForwardingDeps,
-} from '../../../../src/queries/placement/forwarding.ts'
-import type { EngineBatch } from '../../../../src/query-protocol/results/encoded-result.ts'
+import type { QueryServiceDeps } from '../../../../src/queries/query-service.ts'
 import type { QueryResponse } from '../../../../src/query-protocol/types.ts'
-import { settle, VirtualClock } from '../../../support/clock.ts'
-import { request } from '../../../support/query-plane.ts'
-import { askPeer, type PeerAttemptDeps } from '../../../../src/queries/placement/peer-attempt.ts'
-
-async function* one(text: string): AsyncGenerator<EngineBatch, void, void> {
-  yield { bytes: Buffer.from(text), rows: 1 }
-}
-
-const answer = (text: string): QueryResponse => ({
-  format: 'raw',
-  header: Buffer.from('h'),
-  route: null,
-  batches: one(text),
-  trailer: () => null,
-})
+import type { QueryRequest } from '../../../../src/query-protocol/wire/types.ts'
+import { settle } from '../../../support/clock.ts'
+import {
+  answer,
+  batch,
+  from,
+  overloaded,
+  setUp as setUpNode,
+  type Setup,
+} from '../../../support/query-service.ts'
 
 /** Peers that answer when the test says so. */
-function setUp(hedging: Partial<HedgingOptions> = {}) {
-  const clock = new VirtualClock()
+function setUp(hedging: Partial<HedgingOptions> = {}, more: Setup = { engine: null }) {
   const asked: string[] = []
   const sent: string[] = []
   const resorts: boolean[] = []
@@ -45,12 +33,7 @@ function setUp(hedging: Partial<HedgingOptions> = {}) {
     string,
     { resolve: (response: QueryResponse) => void; reject: (error: MeshError) => void }
   >()
-  const deps: ForwardingDeps & PeerAttemptDeps = {
-    self: { peerId: 'self' },
-    peerName: (peerId) => peerId,
-    clock,
-    retryBudget: new RetryBudget(),
-    hedging: new Hedging(hedging),
+  const deps: Partial<QueryServiceDeps> = {
     latencyTo: () => 1,
     ping: (peerId) => {
       pings.push(peerId)
@@ -83,28 +66,28 @@ function setUp(hedging: Partial<HedgingOptions> = {}) {
         })
       }),
   }
-  const forwarding = new Forwarding(deps)
-  const along = (input: Partial<ForwardInput<ReturnType<typeof request>, QueryResponse>> = {}) =>
-    forwarding.along({
-      ask: (...attempt) => askPeer(deps, ...attempt),
-      chain: ['a', 'b', 'c'],
-      request: request({ access: 'read' }),
-      signal: new AbortController().signal,
-      deadlineMs: 10_000,
-      asksAgain: false,
-      hasNoBetter: false,
-      mayStay: false,
-      ...input,
-    })
+  const peers: Array<{ peerId: string; role: 'primary' }> = []
+  const node = setUpNode({ peers, hedging, deps, ...more })
+  const { clock, service } = node
+  const along = async ({
+    chain = ['a', 'b', 'c'],
+    request = {} as Partial<QueryRequest>,
+    signal = new AbortController().signal,
+  } = {}) => {
+    peers.splice(0, Infinity, ...chain.map((peerId) => ({ peerId, role: 'primary' as const })))
+    const response = await node.ask(request, signal)
+    const { executedBy, failedAttempts: failed, reason } = response.route!
+    return { peerId: executedBy.peerId, failed, isHedge: reason.includes('was slow'), response }
+  }
   const at = (peerId: string) => {
     const settler = settlers.get(peerId)
     if (settler === undefined) throw new Error(`${peerId} was not asked`)
     return {
       answers: () => {
-        settler.resolve(answer(peerId))
+        settler.resolve(answer(from([batch(peerId)])))
       },
-      fails: (code: ErrorCode, started: 'no' | 'unknown' = 'no', message: string = code) => {
-        settler.reject(new MeshError(code, message, { details: { started } }))
+      fails: (code: ErrorCode, details: MeshError['details'] = { started: 'no' }) => {
+        settler.reject(new MeshError(code, code, { details }))
       },
     }
   }
@@ -122,7 +105,8 @@ function setUp(hedging: Partial<HedgingOptions> = {}) {
     hung,
     resumed,
     pingMs,
-    forwarding,
+    service,
+    node,
     along,
     at,
   }
@@ -130,9 +114,10 @@ function setUp(hedging: Partial<HedgingOptions> = {}) {
 
 describe('a peer that hangs', () => {
   it('is left by a read within a second, and avoided until it answers', async () => {
-    const { clock, asked, aborted, hung, resumed, forwarding, along, at } = setUp()
+    const { clock, asked, aborted, hung, resumed, service, along, at } = setUp()
     hung.add('a')
     const outcome = along()
+    await settle()
     await clock.pass(999)
     expect(asked).toEqual(['a', 'b'])
     at('b').answers()
@@ -150,37 +135,60 @@ describe('a peer that hangs', () => {
     resumed.resolve()
     await settle()
     void along()
+    await settle()
     expect(asked).toEqual(['a', 'b', 'b', 'a'])
-    expect(forwarding.counters).toMatchObject({ silences: 1, hedges: 0 })
+    expect(service.counters).toMatchObject({ silences: 1, hedges: 0 })
   })
 
   it('may still answer first', async () => {
     const { clock, asked, hung, along, at } = setUp()
     hung.add('a')
     const outcome = along()
+    await settle()
     await clock.pass(999)
     expect(asked).toEqual(['a', 'b'])
     at('a').answers()
     expect(await outcome).toMatchObject({ peerId: 'a', failed: [] })
   })
 
-  it('is waited for when there is no other, unless the query can run here', async () => {
+  it('is waited for when there is no other', async () => {
     const { clock, asked, hung, along, at } = setUp()
     hung.add('a')
-    const staying = along({ chain: ['a'], mayStay: true })
-    await clock.pass(999)
-    expect(await staying).toMatchObject({ kind: 'exhausted', failed: [{ peerId: 'a' }] })
     const waiting = along({ chain: ['a'] })
+    await settle()
     await clock.pass(5_000)
-    expect(asked).toEqual(['a', 'a'])
+    expect(asked).toEqual(['a'])
     at('a').answers()
     expect(await waiting).toMatchObject({ peerId: 'a', failed: [] })
+  })
+
+  it('is left for the local copy', async () => {
+    const { clock, hung, along } = setUp({}, { local: overloaded })
+    hung.add('a')
+    const staying = along({ chain: ['a'] })
+    await settle()
+    await clock.pass(999)
+    expect(await staying).toMatchObject({ peerId: 'self', failed: [{ peerId: 'a' }] })
+  })
+
+  it('does not keep a read from the third peer, after the second has refused', async () => {
+    const { clock, asked, hung, along, at } = setUp()
+    hung.add('a')
+    const outcome = along()
+    await settle()
+    await clock.pass(999)
+    at('b').fails('ERR_OVERLOADED')
+    await settle()
+    expect(asked).toEqual(['a', 'b', 'c'])
+    at('c').answers()
+    expect(await outcome).toMatchObject({ peerId: 'c' })
   })
 
   it('keeps its writes', async () => {
     const { clock, asked, pings, hung, along } = setUp()
     hung.add('a')
-    void along({ request: request({ access: 'write' }) })
+    void along({ request: { sql: 'INSERT', access: 'write' } })
+    await settle()
     await clock.pass(5_000)
     expect([asked, pings]).toEqual([['a'], []])
   })
@@ -190,6 +198,7 @@ describe('a peer with a slow query', () => {
   it('keeps it while it answers pings', async () => {
     const { clock, asked, pings, along, at } = setUp()
     const outcome = along()
+    await settle()
     await clock.pass(9_000)
     expect(asked).toEqual(['a'])
     expect(pings.length).toBeGreaterThan(10)
@@ -204,11 +213,13 @@ describe('a peer with a slow query', () => {
     const { clock, asked, pingMs, along, at } = setUp()
     pingMs.set('a', 1_000)
     const first = along()
+    await settle()
     await clock.pass(5_000)
     expect(asked).toEqual(['a', 'b'])
     at('a').answers()
     await first
     const second = along()
+    await settle()
     await clock.pass(5_000)
     expect(asked).toEqual(['a', 'b', 'a'])
     at('a').answers()
@@ -220,15 +231,16 @@ describe('hedged reads', () => {
   it('sends no second request while hedging is off', async () => {
     const { clock, asked, along, at } = setUp()
     const outcome = along()
+    await settle()
     await clock.pass(9_000)
     await settle()
     expect(asked).toEqual(['a'])
     at('a').answers()
-    expect(await outcome).toMatchObject({ kind: 'answered', peerId: 'a', isHedge: false })
+    expect(await outcome).toMatchObject({ peerId: 'a', isHedge: false })
   })
 
   it('asks the next peer when the first is slow, and cancels the slower one', async () => {
-    const { clock, asked, outcomes, aborted, forwarding, along, at } = setUp({ afterMs: 100 })
+    const { clock, asked, outcomes, aborted, service, along, at } = setUp({ afterMs: 100 })
     const outcome = along()
     await settle()
     clock.advance(99)
@@ -240,7 +252,6 @@ describe('hedged reads', () => {
     clock.advance(20)
     at('b').answers()
     expect(await outcome).toMatchObject({
-      kind: 'answered',
       peerId: 'b',
       isHedge: true,
       failed: [],
@@ -248,11 +259,11 @@ describe('hedged reads', () => {
     await settle()
     expect(aborted).toEqual(['a'])
     expect(outcomes).toEqual(['b answered 20', 'a cancelled 120'])
-    expect(forwarding.counters).toMatchObject({ hedges: 1, hedgesWon: 1, failovers: 0 })
+    expect(service.counters).toMatchObject({ hedges: 1, hedgesWon: 1, failovers: 0 })
   })
 
   it('keeps the first attempt, which may still win', async () => {
-    const { clock, aborted, forwarding, along, at } = setUp({ afterMs: 100 })
+    const { clock, aborted, service, along, at } = setUp({ afterMs: 100 })
     const outcome = along()
     await settle()
     clock.advance(100)
@@ -260,7 +271,7 @@ describe('hedged reads', () => {
     at('a').answers()
     expect(await outcome).toMatchObject({ peerId: 'a', isHedge: false })
     expect(aborted).toEqual(['b'])
-    expect(forwarding.counters).toMatchObject({ hedges: 1, hedgesWon: 0 })
+    expect(service.counters).toMatchObject({ hedges: 1, hedgesWon: 0 })
   })
 
   it('waits for the other attempt when one fails, and then fails over', async () => {
@@ -285,8 +296,24 @@ describe('hedged reads', () => {
     })
   })
 
+  it('blames the copy that has failed, and not the one that was asked last', async () => {
+    const { clock, along, at, node } = setUp({ afterMs: 100 }, { engine: null, rescues: true })
+    for (const peerId of ['a', 'b', 'c'])
+      node.setMember(peerId, [{ name: 'db', role: 'replica', engine: 'test' }])
+    const outcome = along({ request: { hints: { consistency: 'eventual' } } })
+    await settle()
+    await clock.pass(100)
+    at('a').fails('ERR_SQL', { kind: 'XX001' })
+    await settle()
+    at('b').answers()
+    expect(await outcome).toMatchObject({ peerId: 'b' })
+    const troubleAt = (peerId: string) =>
+      node.readTimes.troubleAt(node.databases.get('db'), peerId, clock.nowMs())?.code
+    expect([troubleAt('a'), troubleAt('b')]).toEqual(['damaged', undefined])
+  })
+
   it('stays within its budget, and counts the refused ones', async () => {
-    const { clock, asked, forwarding, along, at } = setUp({ afterMs: 100, requestRatio: 0 })
+    const { clock, asked, service, along, at } = setUp({ afterMs: 100, requestRatio: 0 })
     for (const peer of ['first', 'second']) {
       const outcome = along({ chain: [peer, `${peer} hedge`] })
       await settle()
@@ -296,14 +323,14 @@ describe('hedged reads', () => {
       await outcome
     }
     expect(asked).toEqual(['first', 'first hedge', 'second'])
-    expect(forwarding.counters).toMatchObject({ hedges: 1, hedgesThrottled: 1 })
+    expect(service.counters).toMatchObject({ hedges: 1, hedgesThrottled: 1 })
   })
 
   it.each(['write', 'unknown'] as const)(
     'never sends a query twice that may write (%s)',
     async (access) => {
       const { clock, asked, along, at } = setUp({ afterMs: 100 })
-      const outcome = along({ request: request({ access }) })
+      const outcome = along({ request: { sql: 'INSERT', access } })
       await settle()
       clock.advance(5_000)
       await settle()
@@ -340,8 +367,8 @@ describe('hedged reads', () => {
 describe('a query without a better node', () => {
   it('runs at an overloaded peer as a last resort', async () => {
     const { resorts, along, at } = setUp()
-    for (const hasNoBetter of [true, false]) {
-      const outcome = along({ chain: ['a'], hasNoBetter })
+    for (const chain of [['a'], ['a', 'b']]) {
+      const outcome = along({ chain })
       await settle()
       at('a').answers()
       await outcome
@@ -352,15 +379,15 @@ describe('a query without a better node', () => {
 
 describe('a two-hop route', () => {
   it('sends the query to the relay, and attributes the outcome to the final node', async () => {
-    const { sent, routes, outcomes, forwarding, along, at } = setUp()
+    const { sent, routes, outcomes, service, along, at } = setUp()
     routes.set('a', { via: 'r' })
     const outcome = along()
     await settle()
     expect(sent).toEqual(['a via r'])
     at('r').answers()
-    expect(await outcome).toMatchObject({ kind: 'answered', peerId: 'a' })
+    expect(await outcome).toMatchObject({ peerId: 'a' })
     expect(outcomes).toEqual(['a answered 0'])
-    expect(forwarding.counters.twoHop).toBe(1)
+    expect(service.counters.twoHop).toBe(1)
   })
 })
 
@@ -371,7 +398,7 @@ describe('feedback of an attempt', () => {
     await settle()
     clock.advance(7)
     at('a').answers()
-    const { response } = (await outcome) as { response: QueryResponse }
+    const { response } = await outcome
     expect(delivered).toEqual([])
     clock.advance(3)
     for await (const batch of response.batches) expect(batch.rows).toBe(1)
@@ -389,19 +416,8 @@ describe('feedback of an attempt', () => {
     await settle()
     clock.advance(7)
     at('a').fails(code)
-    expect(await outcome).toMatchObject({ kind: 'exhausted' })
+    await expect(outcome).rejects.toThrow(code)
     expect(outcomes).toEqual([`a ${expected} 7`])
-  })
-
-  it('takes a strict query from a released peer to the next, whose refusal is final', async () => {
-    const { asked, along, at } = setUp()
-    const outcome = along({ request: request({ access: 'read', hints: { strict: true } }) })
-    await settle()
-    at('a').fails('ERR_OPTION_INVALID', 'no', '"strict" is no hint')
-    await settle()
-    at('b').fails('ERR_TABLE_FILE', 'unknown')
-    await expect(outcome).rejects.toMatchObject({ code: 'ERR_TABLE_FILE' })
-    expect(asked).toEqual(['a', 'b'])
   })
 
   it('counts an SQL error as a response', async () => {
@@ -419,12 +435,12 @@ describe('feedback of an attempt', () => {
     await settle()
     at('a').fails('ERR_SQL')
     await expect(first).rejects.toMatchObject({ code: 'ERR_SQL' })
-    const second = along({ chain: ['b'], request: request({ database: 'users', access: 'write' }) })
+    const second = along({ chain: ['b'], request: { database: 'users', access: 'write' } })
     await settle()
     at('b').answers()
     await second
     expect(reported).toEqual([
-      { peerId: 'a', database: 'd', outcome: 'answered' },
+      { peerId: 'a', database: 'db', outcome: 'answered' },
       { peerId: 'b', database: 'users', outcome: 'answered' },
     ])
   })
@@ -435,7 +451,7 @@ describe('a node without a copy', () => {
     const { asked, resorts, along, at } = setUp()
     const spend = async (): Promise<void> => {
       for (let query = 0; query < 10; query++) {
-        const outcome = along({ chain: ['x', 'y'] })
+        const outcome = along({ chain: ['x', 'y'] }).catch(() => 'no retry is left')
         await settle()
         at('x').fails('ERR_DRAINING')
         await settle()
@@ -447,7 +463,7 @@ describe('a node without a copy', () => {
     await spend()
     asked.length = 0
     resorts.length = 0
-    const outcome = along({ asksAgain: true })
+    const outcome = along()
     for (let refusal = 0; refusal < 3 && !resorts.includes(true); refusal++) {
       await settle()
       at(asked.at(-1) ?? '').fails('ERR_OVERLOADED')
@@ -456,6 +472,6 @@ describe('a node without a copy', () => {
     expect(resorts.at(-1)).toBe(true)
     expect(asked.length).toBeLessThan(4)
     at(asked.at(-1) ?? '').answers()
-    expect(await outcome).toMatchObject({ kind: 'answered' })
+    expect(await outcome).toMatchObject({ peerId: 'a' })
   })
 })

@@ -5,9 +5,6 @@
 import { describe, expect, it } from 'vitest'
 import { Admission } from '../../../../src/queries/admission/core/admission.ts'
 import { ResultCache } from '../../../../src/queries/cache/core/result-cache.ts'
-import { Hedging } from '../../../../src/queries/routing/core/hedging.ts'
-import { RetryBudget } from '../../../../src/queries/routing/core/retry-budget.ts'
-import { Forwarding, type ForwardingDeps } from '../../../../src/queries/placement/forwarding.ts'
 import { executeAdmitted } from '../../../../src/queries/admission/admitted-run.ts'
 import { runLocally } from '../../../../src/queries/placement/local-run.ts'
 import { AdmissionDriver } from '../../../../src/queries/admission/admission-driver.ts'
@@ -139,15 +136,9 @@ describe('an abandoned result', () => {
     const clock = new VirtualClock()
     const { result, left } = engineResult()
     const delivered: unknown[] = []
-    const deps: ForwardingDeps & PeerAttemptDeps = {
+    const deps: PeerAttemptDeps = {
       self: { peerId: 'self' },
-      peerName: (peerId) => peerId,
       clock,
-      retryBudget: new RetryBudget(),
-      hedging: new Hedging(),
-      routeTo: () => null,
-      latencyTo: () => null,
-      ping: () => Promise.resolve(),
       onDelivered: (peerId, { bytes }) => {
         delivered.push([peerId, bytes])
       },
@@ -161,19 +152,8 @@ describe('an abandoned result', () => {
           batches: result.batches as AsyncIterableIterator<EngineBatch, undefined>,
         }),
     }
-    const forwarding = new Forwarding(deps)
-    const outcome = await forwarding.along({
-      ask: (...attempt) => askPeer(deps, ...attempt),
-      chain: ['a'],
-      request: request(),
-      signal,
-      deadlineMs: 1000,
-      asksAgain: false,
-      hasNoBetter: false,
-      mayStay: false,
-    })
-    if (outcome.kind !== 'answered') expect.fail(outcome.kind)
-    await leave(outcome.response)
+    const signals = { signal, controller: new AbortController() }
+    await leave(await askPeer(deps, { peerId: 'a', via: null }, request(), signals))
     expect([left(), delivered]).toEqual([true, [['a', 0]]])
   })
 })

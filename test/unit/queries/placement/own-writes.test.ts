@@ -1,16 +1,15 @@
 import { describe, expect, it } from 'vitest'
-import { SessionAffinity } from '../../../../src/queries/routing/core/affinity.ts'
-import { type RouteHints, NO_HINTS } from '../../../../src/sql/hints.ts'
+import { type RouteHints } from '../../../../src/sql/hints.ts'
 import { type ErrorCode, MeshError } from '../../../../src/base/errors.ts'
-import { copiesWith, copyBehind, OwnWrites } from '../../../../src/queries/placement/own-writes.ts'
+import { copiesWith, copyBehind } from '../../../../src/queries/placement/own-writes.ts'
 import { awaitWrite } from '../../../../src/databases/local/await-write.ts'
-import { Sessions } from '../../../../src/queries/placement/sessions.ts'
 import type { QueryResponse } from '../../../../src/query-protocol/types.ts'
 import type { QueryRequest } from '../../../../src/query-protocol/wire/types.ts'
 import { peerView } from '../../../support/contracts/strategy.ts'
-import { settle, VirtualClock } from '../../../support/clock.ts'
+import { settle } from '../../../support/clock.ts'
 import { fakeEngine } from '../../../support/fake-engine.ts'
-import { readAll, request, respond } from '../../../support/query-plane.ts'
+import { readAll, respond } from '../../../support/query-plane.ts'
+import { setUp as setUpNode } from '../../../support/query-service.ts'
 
 const signal = new AbortController().signal
 
@@ -31,59 +30,42 @@ function refuse(code: ErrorCode, details: MeshError['details'] = {}): never {
 }
 const lacks = (copy: string): never => refuse('ERR_TOO_STALE', { reason: 'position', copy })
 
+/** A node without a copy, and its peers `copy0` to `copy2`. */
 function setUp() {
-  const clock = new VirtualClock()
-  const sessions = new Sessions({ affinity: new SessionAffinity(), readYourWritesMs: 5_000, clock })
-  const ownWrites = new OwnWrites({ sessions, clock })
   const asked: Array<string | undefined> = []
+  type Run = (after: string | undefined, peerId: string) => QueryResponse | Promise<QueryResponse>
+  const runs = new Map<string, Run>()
+  const node = setUpNode({
+    engine: null,
+    peers: [0, 1, 2].map((index) => ({ peerId: `copy${index}` })),
+    waits: true,
+    deps: {
+      forward: async (peerId, { sql, after }) => {
+        asked.push(after)
+        return await runs.get(sql)!(after, peerId)
+      },
+    },
+  })
   const ask = async (
-    place: (
-      after: string | undefined,
-      lacking: ReadonlySet<string>,
-    ) => QueryResponse | Promise<QueryResponse>,
+    run: Run,
     changes: Partial<QueryRequest> = {},
     hints: Partial<RouteHints> = { session: 's' },
   ): Promise<void> => {
-    const response = await ownWrites.run({
-      request: request({ database: 'db', ...changes }),
-      hints: { ...NO_HINTS, ...hints },
-      mayBeRefused: false,
-      signal,
-      deadlineMs: clock.nowMs() + 30_000,
-      place: (placed, lacking) => {
-        asked.push(placed.after)
-        return Promise.resolve().then(() => place(placed.after, lacking))
-      },
-    })
-    await readAll(response)
+    const sql = `SELECT ${runs.size}`
+    runs.set(sql, run)
+    await readAll(await node.ask({ sql, hints, timeoutMs: 30_000, ...changes }))
   }
-  return { clock, sessions, ask, asked, ownWrites }
+  return { clock: node.clock, sessions: node.service.sessions, ask, asked, service: node.service }
 }
 
 describe('a session', () => {
   it('asks for the position of its write, and then reads after it', async () => {
     const { ask, asked, sessions } = setUp()
-    sessions.handleQuery({ database: 'db', access: 'write' }, 's', 'p')
     await ask(() => answer('7/1/0/10'))
     await ask(() => answer())
     await ask(() => answer(), {}, { session: 'other' })
     expect(asked).toEqual(['', '7/1/0/10', ''])
-    expect(sessions.targetOf('db', 's', [])).toBeNull()
-  })
-
-  it('goes on asking after a long wait for a node that restarts', async () => {
-    const { ask, clock } = setUp()
-    let isBack = false
-    const asking = ask((_, lacking) => {
-      if (isBack) return answer()
-      if (lacking.size === 0) lacks('replica')
-      clock.advance(20_000)
-      isBack = true
-      return refuse('ERR_NO_HEALTHY_PEER')
-    })
-    await settle()
-    clock.advance(100)
-    await expect(asking).resolves.toBeUndefined()
+    expect(sessions.positionOf('db', 's')).toBe('7/1/0/10')
   })
 
   it('takes the later of its own position and that of its client', async () => {
@@ -95,64 +77,47 @@ describe('a session', () => {
   })
 
   it('moves on from copies without its write', async () => {
-    const { ask, ownWrites } = setUp()
-    const lacked: string[][] = []
-    await ask((_, lacking) => {
-      lacked.push([...lacking])
-      return lacking.size < 2 ? lacks(`copy${lacking.size}`) : answer()
-    })
-    expect(lacked).toEqual([[], ['copy0'], ['copy0', 'copy1']])
-    expect(ownWrites.counters).toEqual({ copiesBehind: 2, writesLost: 0 })
+    const { ask, asked, service } = setUp()
+    await ask((_, peerId) => (peerId === 'copy2' ? answer() : lacks(peerId)))
+    expect(asked).toHaveLength(3)
+    expect(service.counters).toMatchObject({ copiesBehind: 2, writesLost: 0 })
   })
 
-  it('waits for a new primary, and gives up after a while', async () => {
+  it('waits for a new primary', async () => {
     const { ask, clock } = setUp()
     let isPromoted = false
-    const place = (_: unknown, lacking: ReadonlySet<string>): QueryResponse =>
-      isPromoted ? answer() : lacking.size === 0 ? lacks('copy') : refuse('ERR_NO_HEALTHY_PEER')
-    const waiting = ask(place)
+    const waiting = ask((_, peerId) => (isPromoted ? answer() : lacks(peerId)))
+    await settle()
     await clock.pass(1_000)
     isPromoted = true
     await clock.pass(200)
-    await waiting
-    isPromoted = false
-    const inVain = expect(ask(place)).rejects.toMatchObject({
-      code: 'ERR_TOO_STALE',
-      message: 'no reachable copy of db has the last write of the session',
-    })
-    await clock.pass(30_000)
-    await inVain
+    await expect(waiting).resolves.toBeUndefined()
   })
 
   it('hears before its deadline that no copy has its write, although each takes a while', async () => {
     const { ask, clock } = setUp()
-    const place = async (_: unknown, lacking: ReadonlySet<string>): Promise<QueryResponse> => {
-      if (lacking.size > 0) return refuse('ERR_NO_HEALTHY_PEER')
+    const run = async (_: unknown, peerId: string): Promise<QueryResponse> => {
       await new Promise<void>((resolve) => clock.setTimer(250, resolve))
-      return lacks('copy')
+      return lacks(peerId)
     }
-    const reported = ask(place).then(
-      () => null,
-      (error: unknown) => ({ error, atMs: clock.nowMs() }),
-    )
+    const reported = ask(run).catch((error: unknown) => ({ error, atMs: clock.nowMs() }))
     const deadlineMs = clock.nowMs() + 30_000
-    await settle(3)
+    await settle()
     await clock.pass(31_000)
-    const { error, atMs } = (await reported) ?? { error: null, atMs: Infinity }
-    expect(error).toMatchObject({ code: 'ERR_TOO_STALE' })
-    expect(atMs).toBeLessThanOrEqual(deadlineMs - 100)
+    expect(await reported).toMatchObject({ error: { code: 'ERR_TOO_STALE' } })
+    expect((await reported)?.atMs).toBeLessThanOrEqual(deadlineMs - 100)
   })
 
   it('stays on the node if it must, even without its write', async () => {
-    const { ask, asked } = setUp()
-    await expect(ask(() => lacks('self'), {}, { session: 's', localOnly: true })).rejects.toThrow(
-      'says ERR_TOO_STALE',
-    )
-    expect(asked).toHaveLength(1)
+    const engine = fakeEngine({ awaitPosition: () => Promise.resolve().then(() => lacks('self')) })
+    const { ask, asked } = setUpNode({ engine, peers: [{ peerId: 'a' }], waits: true })
+    const refusal = ask({ after: '7/1/0/5', hints: { localOnly: true } })
+    await expect(refusal).rejects.toThrow('says ERR_TOO_STALE')
+    expect(asked).toEqual([])
   })
 
   it('learns once that its write was lost', async () => {
-    const { ask, asked, ownWrites } = setUp()
+    const { ask, asked, service } = setUp()
     await ask(() => answer('7/1/0/10'))
     const place = (after: string | undefined): QueryResponse =>
       after === '7/1/0/10' ? refuse('ERR_WRITE_LOST', { position: '7/2/0/0' }) : answer()
@@ -160,7 +125,7 @@ describe('a session', () => {
     expect(results.map(({ status }) => status)).toEqual(['rejected', 'fulfilled', 'fulfilled'])
     await ask(place)
     expect(asked.at(-1)).toBe('7/2/0/0')
-    expect(ownWrites.counters.writesLost).toBe(1)
+    expect(service.counters.writesLost).toBe(1)
   })
 })
 
@@ -168,8 +133,7 @@ describe('other queries', () => {
   it('carry no position', async () => {
     const { ask, asked } = setUp()
     await ask(() => answer(), {}, {})
-    await ask(() => answer(), { visited: ['entry'] })
-    expect(asked).toEqual([undefined, undefined])
+    expect(asked).toEqual([undefined])
   })
 
   it('carry the position of a client without a session', async () => {
@@ -244,12 +208,12 @@ describe('an error that is not about a position', () => {
   })
 
   it('is passed on at once, and counts as neither a lost write nor a copy behind', async () => {
-    const { ask, asked, sessions, ownWrites } = setUp()
+    const { ask, asked, sessions, service } = setUp()
     sessions.handlePosition('db', 's', '7/1/0/5')
     await expect(ask(() => refuse('ERR_SQL', { position: '7/2/0/0' }))).rejects.toThrow(
       'says ERR_SQL',
     )
-    expect([asked, sessions.positionOf('db', 's'), ownWrites.counters]).toEqual([
+    expect([asked, sessions.positionOf('db', 's'), service.counters]).toMatchObject([
       ['7/1/0/5'],
       '7/1/0/5',
       { copiesBehind: 0, writesLost: 0 },
@@ -264,12 +228,12 @@ it.each([
   const { ask, clock } = setUp()
   await clock.pass(100_000)
   let refusals = 0
-  const place = (_: unknown, lacking: ReadonlySet<string>): never =>
-    lacking.has('a')
-      ? refuse('ERR_NO_PRIMARY')
-      : (refusals++, refuse('ERR_TOO_STALE', { reason: 'position', copy: 'a', ...details }))
+  const place = (_: unknown, copy: string): never => (
+    refusals++,
+    refuse('ERR_TOO_STALE', { reason: 'position', copy, ...details })
+  )
   const outcome = ask(place, { after: '7/1/0/5' }, {}).catch((error: unknown) => error)
-  await settle(1)
+  await settle()
   await clock.pass(30_000)
   expect(await outcome).toMatchObject({
     message: expect.stringMatching(message) as unknown,

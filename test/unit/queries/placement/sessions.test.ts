@@ -128,7 +128,7 @@ describe('sessions', () => {
     const { sessions } = setUp()
     for (let session = 0; session < 10_100; session++) {
       sessions.handleQuery({ database: 'db', access: 'write' }, `s${session}`, 'p')
-      sessions.recordOf('db', `reader${session}`)
+      sessions.handleQuery({ database: 'db', access: 'read' }, `reader${session}`, 'p')
     }
     expect(sessions.targetOf('db', 's99', [])).toBeNull()
     expect(sessions.targetOf('db', 's100', [])).toMatchObject({ why: 'written', peerId: 'p' })

@@ -1,9 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { MeshError, notStarted } from '../../../../src/base/errors.ts'
 import type { StreamRemote } from '../../../../src/base/streams/streams.ts'
 import {
   WriterChoice,
-  workerError,
   type WriterRequest,
 } from '../../../../src/queries/placement/writer-choice.ts'
 import { Homes } from '../../../../src/queries/placement/writer-wishes.ts'
@@ -71,15 +69,13 @@ describe('with writers=all', () => {
     }
   })
 
-  it('a write leaves a lost server once, and only if it has not started', async () => {
+  it('a request leaves a lost server once', async () => {
     const choice = await setUp('all')()
     choice.narrow(local, peers)
     choice.handlePlaced('self')
-    expect(choice.handleFailure(new MeshError('ERR_QUERY_AMBIGUOUS', 'broke'))).toBe(false)
-    expect(choice.handleFailure(new MeshError('ERR_QUERY_BROKEN', 'broke'))).toBe(false)
-    expect(choice.handleFailure(notStarted('ERR_NOT_SERVING', 'down'))).toBe(true)
+    expect(choice.handleGone('self')).toBe(true)
     expect(choice.narrow(local, peers).local.ready).toBe(false)
-    expect(choice.handleFailure(notStarted('ERR_NOT_SERVING', 'down'))).toBe(false)
+    expect(choice.handleGone('self')).toBe(false)
   })
 
   it('strong reads are refused', async () => {
@@ -110,7 +106,7 @@ describe('with Citus', () => {
 
   it('a statement that a worker refuses goes to the coordinator', async () => {
     const choice = await choose()
-    expect(choice.handleFailure(workerError('shop'))).toBe(true)
+    expect(choice.requireCoordinator()).toBe(true)
     expect(pinOf(choice)).toBe('first')
   })
 

@@ -37,7 +37,7 @@ function setUp({ isOverloaded = false } = {}) {
     kindAt: () => ({ otherSettings: [] }),
     candidates: peers,
     reads: {
-      silence: { isSilent: (id: string) => copies.get(id)?.isSilent === true },
+      isFrozen: (id: string) => copies.get(id)?.isSilent === true,
       progress: { isLagging: (id: string) => (copies.get(id)?.lagMs ?? 0) > 0 },
     },
   } as unknown as Database

@@ -265,7 +265,7 @@ describe('the wishes within and cheapest', () => {
     expect(databases.map(entryOf)).toEqual([users])
   })
 
-  it('do not reach peers, since released versions refuse them', () => {
+  it('do not reach peers, since the entry node has applied them', () => {
     const request = toRequest('/*+ rdb: cheapest */ SELECT 1', { route: 'within=5ms, zone=a' })
     const sent = forPeer(request, readHints(request.sql, request.hints))
     expect(encodeHints(readHints(sent.sql, sent.hints))).toBe('zone=a')

@@ -678,17 +678,10 @@ describe('a transaction from a node without a copy', () => {
     expect(log).toEqual([])
   })
 
-  it('begins at the next copy when an engine or node does not support transactions', async () => {
+  it('begins at the next copy when an engine does not support transactions', async () => {
     const { begin: _, ...single } = loggingEngine([])
-    const old = loggingEngine([], {
-      begin: () =>
-        Promise.reject(
-          new MeshError('ERR_SQL', 'BEGIN is not allowed here', { details: { started: 'no' } }),
-        ),
-    })
     for (const [engine, hasOwn] of [
       [single, false],
-      [old, false],
       [single, true],
     ] as const) {
       const { mesh, client } = twoNodes({ engine }, hasOwn ? { engine: single } : {})

@@ -2,11 +2,11 @@ import { tableFromIPC } from 'apache-arrow'
 import { describe, expect, it } from 'vitest'
 import { createRandom, randomInteger } from '../../../../src/base/core/random.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
-import { encodeArrowBatch } from '../../../../src/query-protocol/results/arrow-batch.ts'
 import {
+  encodeArrowBatch,
   encodeArrowSchema,
   END_OF_STREAM,
-} from '../../../../src/query-protocol/results/arrow-schema.ts'
+} from '../../../../src/query-protocol/results/arrow-writer.ts'
 import {
   encodeColumnsBatch,
   encodeColumnsHeader,
@@ -22,7 +22,7 @@ const sample = sampleColumns()
 const encoded = {
   arrow: {
     header: encodeArrowSchema(sample.fields),
-    batch: encodeArrowBatch(sample.fields, sample.columns, sample.rows),
+    batch: encodeArrowBatch(sample.fields, sample.columns),
   },
   columns: {
     header: encodeColumnsHeader(sample.fields),
@@ -169,13 +169,9 @@ describe('formats', () => {
         encodeColumnsBatch(fields, [claim], claim.length),
       ),
     ).toBe('refused')
-    expect(
-      readGarbage(
-        'arrow',
-        encodeArrowSchema(fields),
-        encodeArrowBatch(fields, [claim], claim.length),
-      ),
-    ).toBe('refused')
+    expect(readGarbage('arrow', encodeArrowSchema(fields), encodeArrowBatch(fields, [claim]))).toBe(
+      'refused',
+    )
     expect(
       readGarbage('columns', encodeColumnsHeader([]), encodeColumnsBatch([], [], 1_000_000)),
     ).toBe('refused')

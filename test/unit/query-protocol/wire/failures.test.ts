@@ -4,17 +4,19 @@ import { Frame } from '../../../../src/query-protocol/wire/generated/query.ts'
 import { decodeFailure, encodeFailure } from '../../../../src/query-protocol/wire/failures.ts'
 
 describe('errors on the wire', () => {
-  it.each(['ERR_SQL', 'ERR_ENGINE_CRASHED', 'ERR_TABLE_FILE', 'ERR_WRITE_LOST'] as const)(
-    'keep the code %s, and never make a node of version 0.2 try another copy',
-    (code) => {
-      const bytes = encodeFailure(7, new MeshError(code, 'why', { details: { line: 3 } }), true)
-      const { failure } = Frame.decode(bytes)
-      expect(failure?.code).toBe('ERR_SQL')
-      expect(failure && decodeFailure(failure)).toMatchObject({
-        code,
-        message: 'why',
-        details: { line: 3 },
-      })
-    },
-  )
+  it('keep their code, message and details', () => {
+    const error = new MeshError('ERR_TABLE_FILE', 'why', { details: { line: 3 } })
+    const { failure } = Frame.decode(encodeFailure(7, error, true))
+    expect(failure && decodeFailure(failure)).toMatchObject({
+      code: 'ERR_TABLE_FILE',
+      message: 'why',
+      details: { line: 3 },
+    })
+  })
+
+  it('have the exact code that 0.9.0 sends beside a substitute', () => {
+    const texts = { message: 'why', nextStep: '', details: '{}' }
+    const sent = { id: 7, code: 'ERR_SQL', exactCode: 'ERR_WRITE_LOST', started: true, ...texts }
+    expect(decodeFailure(sent).code).toBe('ERR_WRITE_LOST')
+  })
 })

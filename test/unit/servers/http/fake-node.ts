@@ -35,8 +35,21 @@ export const healthyStatus: NodeStatusView = {
   uptimeMs: 5_000,
   listen: { tcpMultiaddrs: ['/ip4/127.0.0.1/tcp/7400'], udp: '127.0.0.1:7400' },
   http: null,
+  build: null,
+  isHttpOpen: false,
+  postgres: null,
+  restart: null,
+  settings: { version: 0, problems: [] },
+  listedServers: [],
+  refusedPrimaries: [],
+  transactionsInDoubt: [],
+  pauses: [],
+  coordination: null,
+  etcd: null,
   alerts: [],
-  databases: [{ name: 'users', role: 'primary', engine: 'duckdb', ready: true, lagMs: null }],
+  databases: [
+    { problem: null, name: 'users', role: 'primary', engine: 'duckdb', ready: true, lagMs: null },
+  ],
   load: { cpuPercent: 12, memoryPercent: 30, inFlight: 0, overloaded: false, drill: false },
   members: { joining: 0, alive: 1, suspect: 0, failed: 0, left: 0 },
   localHealth: { score: 0, max: 8 },
@@ -153,6 +166,7 @@ export function fakeNode(http: object = {}): FakeNode {
       members: () => [
         {
           record: {
+            labels: {},
             peerId: selfPeerId,
             name: 'near',
             incarnation: 1,
@@ -195,6 +209,7 @@ export function fakeNode(http: object = {}): FakeNode {
       },
       databases: () => [
         {
+          differences: [],
           name: 'users',
           path: '/data/users',
           copies: [
@@ -294,6 +309,7 @@ export const quietSources: Omit<HttpDeps, 'inspection'> = {
   files: () => Promise.resolve(new Map()),
   observer: unobserved,
   tracing: null,
+  owner: { isOwnUser: () => Promise.resolve(true), secret: null },
 }
 
 export async function fakeApp(

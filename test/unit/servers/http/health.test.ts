@@ -17,6 +17,7 @@ const database = (
   name: string,
   copies: ReadonlyArray<readonly [isLocal: boolean, ready: boolean]>,
 ): DatabaseView => ({
+  differences: [],
   name,
   path: null,
   copies: copies.map(([isLocal, ready], index) => ({
@@ -32,7 +33,14 @@ const own = (
   name: string,
   ready: boolean,
   { role = 'replica', lagMs = null as number | null } = {},
-): HealthFacts['status']['databases'][number] => ({ name, role, engine: 'duckdb', ready, lagMs })
+): HealthFacts['status']['databases'][number] => ({
+  problem: null,
+  name,
+  role,
+  engine: 'duckdb',
+  ready,
+  lagMs,
+})
 const facts = (
   changes: Partial<HealthFacts> = {},
   status: Partial<HealthFacts['status']> = {},

@@ -369,7 +369,10 @@ describe('a server with a token', () => {
         expect(
           (await app.inject({ method: 'DELETE', url: '/api/v1/session', headers: { cookie } }))
             .headers['set-cookie'],
-        ).toMatch(/^reedbase_session=; .*Max-Age=0/)
+        ).toMatch(/^reedbase_session_\w+=; .*Max-Age=0/)
+        expect((await app.inject({ url: '/api/v1/status', headers: { cookie } })).statusCode).toBe(
+          401,
+        )
       },
       { protection },
     )

@@ -9,6 +9,7 @@ import { Guard } from '../../../../src/servers/http/protection/guard.ts'
 import { addRoutes } from '../../../../src/servers/http/routes/http-routes.ts'
 import { LiveState } from '../../../../src/servers/http/events/live-state.ts'
 import { RequestSlots } from '../../../../src/servers/http/protection/request-slots.ts'
+import { Sessions } from '../../../../src/servers/http/protection/sessions.ts'
 import { TokenAttempts } from '../../../../src/servers/http/protection/token-attempts.ts'
 import { fakeApp, fakeNode, quietSources, unobserved } from './fake-node.ts'
 
@@ -36,6 +37,7 @@ async function registered(): Promise<string[]> {
   const { inspection, clock, log } = fakeNode()
   const live = new LiveState(inspection, quietSources.alerts)
   const feed = new EventFeed(inspection)
+  const sessions = new Sessions({ peerId: 'near', isSecure: false, clock })
   const app = fastify()
   const routes: string[] = []
   app.addHook('onRoute', ({ method, url }) => {
@@ -47,7 +49,8 @@ async function registered(): Promise<string[]> {
   await addRoutes(app, {
     inspection,
     ...quietSources,
-    guard: new Guard({ token: null, tls: null }, () => 0),
+    sessions,
+    guard: new Guard({ token: null, tls: null }, sessions, quietSources.owner),
     attempts: new TokenAttempts({ clock, log, observer: unobserved }),
     slots: new RequestSlots(1, unobserved),
     live,

@@ -18,6 +18,7 @@ import { KnownRecord, type RecordAnswer, type RecordRequest } from './known-reco
 import {
   isInForce,
   isSamePolicy,
+  withImpliedSync,
   LEASE_MS,
   type NamedNode,
   NO_POLICY,
@@ -95,7 +96,8 @@ export class LeaseMachine {
   get policy(): Policy {
     const [own, last] = [this.#start.policy, this.#last]
     if (this.#commanded !== null || last === null) return this.#commanded ?? own ?? NO_POLICY
-    return own === null || isSamePolicy(own, last.configured ?? last.policy) ? last.policy : own
+    const isEdited = own !== null && !isSamePolicy(own, configuredOf(last))
+    return isEdited ? own : withImpliedSync(last.policy)
   }
 
   /** Whether the record is this primary's, and has its policy. */
@@ -305,7 +307,7 @@ export class LeaseMachine {
     if (isRight || !known.isSettled) return known.readIfDue(nowMs)
     const { policy } = this
     const cuts = this.#last?.cuts ?? []
-    const configured = this.#start.policy ?? this.#last?.configured ?? this.#last?.policy ?? policy
+    const configured = this.#start.policy ?? (this.#last ? configuredOf(this.#last) : policy)
     const changed = { epoch, writer: self, follower, policy, isChallenged: false, cuts }
     return known.change(
       nowMs,
@@ -316,6 +318,10 @@ export class LeaseMachine {
   #wakeAt(atMs: number): void {
     this.#deadlineMs = Math.min(this.#deadlineMs, atMs)
   }
+}
+
+function configuredOf({ configured, policy }: WriterRecord): Policy {
+  return withImpliedSync(configured ?? policy)
 }
 
 /** Whether an earlier run has listed the follower, and it has confirmed no round of this one. */

@@ -22,6 +22,11 @@ export interface Policy {
   readonly isSynchronous: boolean
   /** Whether writes wait while no follower is synchronous. */
   readonly blocksAlone: boolean
+  /**
+   * With `failover=auto`: true if `sync=1` only follows from it, and false if the user has written
+   * `sync=0`. Records of 0.9.0 lack it.
+   */
+  readonly isSyncImplied?: boolean | undefined
 }
 
 export const NO_POLICY: Policy = { isAutomatic: false, isSynchronous: false, blocksAlone: false }
@@ -57,8 +62,17 @@ export function isSamePolicy(a: Policy, b: Policy): boolean {
   return (
     a.isAutomatic === b.isAutomatic &&
     a.isSynchronous === b.isSynchronous &&
-    a.blocksAlone === b.blocksAlone
+    a.blocksAlone === b.blocksAlone &&
+    a.isSyncImplied === b.isSyncImplied
   )
+}
+
+/** Turns `sync` on for `failover=auto`, unless the user has decided on it. */
+export function withImpliedSync(policy: Policy): Policy {
+  const isUndecided = !policy.isSynchronous && policy.isSyncImplied === undefined
+  return policy.isAutomatic && isUndecided
+    ? { ...policy, isSynchronous: true, isSyncImplied: true }
+    : policy
 }
 
 /** The takeovers that have happened since a state. */

@@ -19,7 +19,7 @@ import { mix } from '../detection/observers.ts'
 
 /**
  * `stopped`: left with a copy of a database. Such a row never expires, so it must differ from its
- * removal. Earlier versions count it as `left`, which only makes exchanges with them repeat it.
+ * removal.
  */
 export const STATE_CLASSES = { living: 0, failed: 1, left: 2, stopped: 3 } as const
 export type StateClass = (typeof STATE_CLASSES)[keyof typeof STATE_CLASSES]

@@ -52,7 +52,7 @@ export class TableMerge {
     const isTombstone = state === 'failed' || state === 'left'
     const held = table.get(peerId)
     if (isTombstone && held === undefined && peerId !== selfId) {
-      // Earlier versions go on offering application nodes that this node has forgotten.
+      // A peer may still offer an application node that this node has forgotten.
       const isOld = (entry.ageMs ?? Infinity) >= APPLICATION_RETENTION_MS / 2
       if (!isOld || !this.#deps.shared.roles.isApplication(signed.record))
         this.#addTombstone(nowMs, entry, from)

@@ -1,6 +1,6 @@
 /**
- * Notices several processes with one identity that identity-guard.ts cannot keep apart, because
- * they run a release before 0.9. Each process outranks the records of the others in turn, so
+ * Notices several processes with one identity that identity-guard.ts has not told apart, such as
+ * those that cannot reach each other. Each process outranks the records of the others in turn, so
  * earlier runs of the member keep coming back. After a restart, the earlier run never comes back.
  */
 import { RecentMap } from '../../../../base/core/recent-map.ts'

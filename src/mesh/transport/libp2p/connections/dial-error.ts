@@ -1,6 +1,7 @@
 /** Converts libp2p's dial errors into one sentence and a code that callers can act on. */
 import { type ErrorCode, MeshError, toError } from '../../../../base/errors.ts'
 import { LookupError } from '../../../../base/net/resolve-name.ts'
+import { isOtherUserRefusal } from '../handshake/own-user-only.ts'
 import { strangerReason } from '../handshake/stranger.ts'
 
 export interface DialContext {
@@ -35,6 +36,14 @@ function explainHandshake(
   { target, fingerprint }: DialContext,
 ): Explanation | null {
   const code = 'ERR_CLUSTER_KEY'
+  if (errors.some(isOtherUserRefusal))
+    return {
+      code,
+      message: `${target} is not known to run as the same Unix user, and neither node has a cluster key.`,
+      nextStep:
+        'At the first node, run rdb keys:generate, rdb restart and rdb invite. Then start this one with the --join that it prints.',
+      details: { reason: 'user' },
+    }
   const reason = errors.map(strangerReason).find((found) => found !== null)
   switch (reason) {
     case 'version':

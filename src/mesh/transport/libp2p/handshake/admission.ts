@@ -5,6 +5,7 @@ import { isIdentityRefusal } from '../../identity/guarded-noise.ts'
 import type { MeshCounters } from '../counters.ts'
 import { isSelfDial } from '../connections/dial-error.ts'
 import { isSettledInvitation } from './invitations.ts'
+import { isOtherUserRefusal } from './own-user-only.ts'
 import { type Knock, strangerReason } from './stranger.ts'
 import type { Caller } from './caller.ts'
 
@@ -19,6 +20,7 @@ const texts: Readonly<Record<RefusalReason, string>> = {
   version: 'from nodes of another wire version',
   cluster: 'from nodes of another cluster (another --cluster label)',
   key: 'without a cluster key that this node holds',
+  user: 'from other Unix users, who need a cluster key (rdb keys:generate, then rdb invite)',
   denied: 'from denied peers',
   junk: 'whose handshake was not finished (the caller gave up, stalled or is not a node)',
 }
@@ -91,5 +93,6 @@ export class PeerAdmission {
 
 function reasonOf(error: unknown): RefusalReason {
   if (error instanceof Error && error.name === 'ConnectionInterceptedError') return 'denied'
+  if (isOtherUserRefusal(error)) return 'user'
   return strangerReason(error) ?? 'junk'
 }

@@ -24,6 +24,7 @@ import {
   type InvitationHost,
   type EncrypterFactory,
 } from './invitations.ts'
+import { ownUserOnly } from './own-user-only.ts'
 import { createStrangerEncrypter, type Knock } from './stranger.ts'
 
 export interface EncryptersDeps {
@@ -33,6 +34,8 @@ export interface EncryptersDeps {
   readonly onKnock: (knock: Knock) => void
   /** Absent in a client. */
   readonly guard?: IdentityGuard | null
+  /** Whether a keyless handshake may be with anybody, and not only the same Unix user. */
+  readonly isOpen: boolean
 }
 
 /** Invitations whose secrets let a node ask for the keys. */
@@ -51,16 +54,18 @@ export class Encrypters {
   readonly #label: string
   readonly #stranger: ConnectionEncrypter
   readonly #guard: IdentityGuard | null
+  readonly #isOpen: boolean
   #keys: readonly Uint8Array[]
   #invitations: OpenInvitations | null = null
   #components: NoiseComponents | null = null
 
   /** @throws MeshError ERR_KEYRING_DAMAGED for a key that is not 32 bytes or occurs twice */
-  constructor({ keys, label, onKnock, guard = null }: EncryptersDeps) {
+  constructor({ keys, label, onKnock, guard = null, isOpen }: EncryptersDeps) {
     checkKeys(keys)
     this.#keys = keys
     this.#label = label
     this.#guard = guard
+    this.#isOpen = isOpen
     const fingerprints = (): string[] => this.#keys.map((key) => keyFingerprint(key).slice(0, 8))
     this.#stranger = createStrangerEncrypter(
       () => ({ label, fingerprints: fingerprints() }),
@@ -121,7 +126,7 @@ export class Encrypters {
   #offered(): EncrypterFactory[] {
     const { secrets = [], host = null } = this.#invitations ?? {}
     return [
-      ...this.#noises(),
+      ...(this.#keys.length > 0 || this.#isOpen ? this.#noises() : this.#noises().map(ownUserOnly)),
       () => this.#stranger,
       ...(host === null
         ? []
@@ -132,7 +137,7 @@ export class Encrypters {
     ]
   }
 
-  /** An empty ring with the default label means stock Noise, which lets any libp2p node in. */
+  /** An empty ring with the default label means stock Noise, which any libp2p node speaks. */
   #noises(): EncrypterFactory[] {
     const keys = this.#keys.length === 0 ? [new Uint8Array(0)] : this.#keys
     if (this.#keys.length === 0 && this.#label === defaultClusterLabel)

@@ -6,6 +6,7 @@
  * opens a new one.
  */
 import { randomBytes } from 'node:crypto'
+import { raceSignal } from 'race-signal'
 import { MeshError, toError } from '../../../../base/errors.ts'
 import { background } from '../../../../base/background.ts'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
@@ -13,7 +14,6 @@ import type { ByteStream } from '../../../../base/streams/streams.ts'
 import type { MeshCounters } from '../counters.ts'
 import { unreachable } from '../errors.ts'
 import { withDeadline } from '../../../../base/time/with-deadline.ts'
-import { unlessAborted } from '../../../../base/unless-aborted.ts'
 
 export const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 const pingBytes = 32
@@ -45,8 +45,7 @@ export class PingClient {
       round = this.#round(peerId).finally(() => this.#rounds.delete(peerId))
       this.#rounds.set(peerId, round)
     }
-    if (signal === undefined) return await round
-    return await unlessAborted(round, signal, () => toError(signal.reason))
+    return await raceSignal(round, signal, { translateError: ({ reason }) => toError(reason) })
   }
 
   stop(): void {

@@ -152,6 +152,17 @@ export async function postSession(token: string): Promise<void> {
   await send('/api/v1/session', { token })
 }
 
+/** Whether this browser gets in by a session, and not as the node's own user. */
+export async function hasSession(): Promise<boolean> {
+  const session = (await send('/api/v1/session')) as { tokenRequired: boolean; open: boolean }
+  return session.tokenRequired && session.open
+}
+
+export async function deleteSession(): Promise<void> {
+  const { ok, status } = await fetch('/api/v1/session', { method: 'DELETE' })
+  if (!ok) throw new RequestProblem(status, problemOf(status, null))
+}
+
 /** Sends a POST request if there is a body. */
 async function send(path: string, body?: object, signal?: AbortSignal): Promise<unknown> {
   const accept = 'application/json'

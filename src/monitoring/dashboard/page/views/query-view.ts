@@ -35,6 +35,8 @@ export interface QueryBox {
   readonly view: View
   /** Puts a statement into the box and runs it. */
   readonly run: (statement: Statement) => void
+  /** Deletes the history of statements from the browser. */
+  readonly forget: () => void
 }
 
 export function createQueryView({ signIn }: { readonly signIn: () => void }): QueryBox {
@@ -49,7 +51,7 @@ export function createQueryView({ signIn }: { readonly signIn: () => void }): Qu
     if (isOtherList || route !== before.route)
       form.keepTo(route.page === 'database' ? route.name : null)
   }
-  return { view, run: (statement) => form.run(statement) }
+  return { view, run: (statement) => form.run(statement), forget: () => form.statements.clear() }
 }
 
 class QueryForm {

@@ -98,7 +98,7 @@ export const TEXT_RULES: Rules = {
   initcap: ({ args, hasAsciiCase }) =>
     fill(hasAsciiCase ? ASCII_CAPITALIZED : CAPITALIZED, args[0].sql),
   // DuckDB keeps a letter and its accents together.
-  reverse: "list_aggregate(list_reverse(string_split($1, '')), 'string_agg', '')",
+  reverse: "array_to_string(list_reverse(string_split($1, '')), '')",
   'substr substring (text,int4.*)': substring,
   'overlay (text,text,int4)': '(left($1, $3 - 1) || $2 || substr($1, $3 + length($2)))',
   'overlay (text,text,int4,int4)':

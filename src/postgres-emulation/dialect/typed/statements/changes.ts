@@ -1,4 +1,6 @@
 /** INSERT, UPDATE, DELETE and MERGE. */
+import { sqlString } from '../../../../sql/quoting.ts'
+import { fold } from '../../../../sql/names.ts'
 import { checkIdentities } from '../../schema/identities.ts'
 import { REPEATS_KEY } from '../../schema/upserts.ts'
 import { type Fields, listOf, unwrap } from '../../syntax/syntax-tree.ts'
@@ -10,6 +12,7 @@ import {
   NotPostgres,
   type Query,
   type Scope,
+  type Source,
   unsupportedSyntax,
   valueOf,
 } from '../context.ts'
@@ -31,6 +34,7 @@ import { checkSharedDefaults } from './sequence-calls.ts'
 
 const SHARED = 'relation withClause returningClause'
 const CAST_ROWS_MAX = 100
+const MERGES_TWICE = 'MERGE command cannot affect row a second time'
 
 /** Writes a statement up to its RETURNING. Also returns the scope of that clause. */
 type Change = (fields: Fields, table: From, scope: Scope) => readonly [string, Scope]
@@ -179,12 +183,19 @@ function conflictSql(clause: Fields, table: From, outer: Scope): string {
   if (clause['action'] === 'ONCONFLICT_NOTHING') return `${start} NOTHING`
   const columns = table.columns.map((each) => ({ ...each, sql: `excluded.${nameSql(each.name)}` }))
   const scope = withFrom(outer, { sources: [{ alias: 'excluded', columns }], columns: [] })
-  const set = setSql(clause['targetList'], table, scope)
+  const set = setSql(assignmentsOf(clause['targetList'], table, scope))
   return `${start} UPDATE ${set}${clauseSql('WHERE', clause['whereClause'], scope)}`
 }
 
-function setSql(list: unknown, table: From, scope: Scope): string {
-  const items = listOf(list).map((target) => {
+/** An item of SET, in DuckDB's SQL. */
+type Assignment = readonly [column: string, value: string]
+
+function setSql(assignments: readonly Assignment[]): string {
+  return `SET ${assignments.map((pair) => pair.join(' = ')).join(', ')}`
+}
+
+function assignmentsOf(list: unknown, table: From, scope: Scope): Assignment[] {
+  return listOf(list).map((target) => {
     const column = targetOf(target, table)
     const { val: node } = unwrap(target)[1]
     const [kind, several] = unwrap(node)
@@ -192,9 +203,8 @@ function setSql(list: unknown, table: From, scope: Scope): string {
       kind === 'MultiAssignRef'
         ? oneOfSeveral(several, column, scope)
         : assignedSql(node, column, scope)
-    return `${nameSql(column.name)} = ${sql}`
+    return [nameSql(column.name), sql]
   })
-  return `SET ${items.join(', ')}`
 }
 
 /** Returns the value for one column of `SET (a, b) = …`. */
@@ -215,8 +225,34 @@ function oneOfSeveral({ source, colno, ncolumns }: Fields, column: Field, scope:
 function updateOf(fields: Fields, table: From, empty: Scope): readonly [string, Scope] {
   const [from, scope] = fromOf(fields['fromClause'], withFrom(empty, table))
   const where = clauseSql('WHERE', fields['whereClause'], scope)
-  const set = setSql(fields['targetList'], table, scope)
-  return [`UPDATE ${table.sql} ${set}${from && ` FROM ${from}`}${where}`, scope]
+  const set = assignmentsOf(fields['targetList'], table, scope)
+  if (from === '') return [`UPDATE ${table.sql} ${setSql(set)}${where}`, scope]
+  // DuckDB would update, count and return a row once for each match. PostgreSQL uses only one.
+  const rowId = rowIdOf(fields['relation'] as Fields, table, scope)
+  // Without row ids, all columns tell the rows apart: equal rows have equal matches.
+  const [identity, equals] =
+    rowId === null ? [table.columns.map(({ sql }) => sql), 'IS NOT DISTINCT FROM'] : [[rowId], '=']
+  const items = [
+    ...identity.map((sql, at) => `${sql} AS row_${at}`),
+    ...set.flatMap(([, sql], at) => (sql === 'DEFAULT' ? [] : `${sql} AS value_${at}`)),
+  ]
+  const matches = `SELECT DISTINCT ON (${identity.join(', ')}) ${items.join(', ')} FROM ${table.sql}, ${from}${where}`
+  const chosen = set.map(([column, sql], at): Assignment => [
+    column,
+    sql === 'DEFAULT' ? sql : `match_.value_${at}`,
+  ])
+  const isSameRow = identity.map((sql, at) => `(${sql} ${equals} match_.row_${at})`)
+  return [
+    `UPDATE ${table.sql} ${setSql(chosen)} FROM (${matches}) AS match_ WHERE ${isSameRow.join(' AND ')}`,
+    scope,
+  ]
+}
+
+/** Returns the id of a row of the changed table; null if a column named `rowid` hides it. */
+function rowIdOf(relation: Fields, { columns, sources }: From, { context }: Scope): string | null {
+  if (columns.some(({ name }) => fold(name) === 'rowid')) return null
+  const { alias } = sources[0] as Source
+  return `${'alias' in relation ? nameSql(alias) : relationName(relation, context)}.rowid`
 }
 
 function deleteOf(fields: Fields, table: From, empty: Scope): readonly [string, Scope] {
@@ -225,10 +261,16 @@ function deleteOf(fields: Fields, table: From, empty: Scope): readonly [string, 
   return [`DELETE FROM ${table.sql}${from && ` USING ${from}`}${where}`, scope]
 }
 
+interface MergeClause {
+  readonly when: string
+  readonly condition: string | null
+  readonly action: string
+}
+
 function mergeOf(fields: Fields, table: From, empty: Scope): readonly [string, Scope] {
   const source = itemOf(fields['sourceRelation'], empty)
   const both = withFrom(withFrom(empty, table), source)
-  const clauses = listOf(fields['mergeWhenClauses']).map((node) => {
+  const clauses = listOf(fields['mergeWhenClauses']).map((node): MergeClause => {
     const [, clause] = unwrap(node)
     expectOnly(clause, 'matchKind commandType override condition targetList values')
     if (clause['override'] === 'OVERRIDING_USER_VALUE')
@@ -236,14 +278,37 @@ function mergeOf(fields: Fields, table: From, empty: Scope): readonly [string, S
     const when = String(clause['matchKind']).replace('MERGE_', '').replaceAll('_', ' ')
     const scope =
       when === 'WHEN MATCHED' ? both : withFrom(empty, when.endsWith('TARGET') ? source : table)
-    return `${when}${clauseSql('AND', clause['condition'], scope)} THEN ${actionSql(clause, table, scope)}`
+    const condition = 'condition' in clause ? conditionOf(clause['condition'], scope) : null
+    return { when, condition, action: actionSql(clause, table, scope) }
   })
   const on = conditionOf(fields['joinCondition'], both)
-  return [`MERGE INTO ${table.sql} USING ${source.sql} ON ${on} ${clauses.join(' ')}`, both]
+  const written = [...secondChangeGuard(clauses, source, on), ...clauses].map(
+    ({ when, condition, action }) =>
+      `${when}${condition === null ? '' : ` AND ${condition}`} THEN ${action}`,
+  )
+  return [`MERGE INTO ${table.sql} USING ${source.sql} ON ${on} ${written.join(' ')}`, both]
+}
+
+/** Returns a clause that fails, as PostgreSQL does, if several matches would change one row. */
+function secondChangeGuard(
+  clauses: readonly MergeClause[],
+  source: From,
+  on: string,
+): MergeClause[] {
+  const when = 'WHEN MATCHED'
+  const matched = clauses.filter((clause) => clause.when === when)
+  if (matched.every(({ action }) => action === 'DO NOTHING')) return []
+  const changes = matched.map(
+    ({ condition, action }) => `WHEN ${condition ?? 'true'} THEN ${action !== 'DO NOTHING'}`,
+  )
+  const count = `SELECT count(*) FROM ${source.sql} WHERE (${on}) AND CASE ${changes.join(' ')} END`
+  const condition = `CASE WHEN (${count}) > 1 THEN error(${sqlString(MERGES_TWICE)}) END`
+  return [{ when, condition, action: 'DO NOTHING' }]
 }
 
 function actionSql({ commandType, targetList, values }: Fields, table: From, scope: Scope): string {
-  if (commandType === 'CMD_UPDATE') return `UPDATE ${setSql(targetList, table, scope)}`
+  if (commandType === 'CMD_UPDATE')
+    return `UPDATE ${setSql(assignmentsOf(targetList, table, scope))}`
   if (commandType === 'CMD_INSERT')
     return `INSERT ${rowsSql(targetList, [listOf(values)], table, scope)}`
   return commandType === 'CMD_DELETE' ? 'DELETE' : 'DO NOTHING'

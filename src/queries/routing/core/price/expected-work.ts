@@ -7,7 +7,7 @@
  * mean as they add up, and fade while it runs elsewhere, so that slow machines get another try.
  */
 import { RecentMap } from '../../../../base/core/recent-map.ts'
-import { shapeOf } from '../../../../sql/shape.ts'
+import { outlineOf } from '../../../../sql/postgres-shape.ts'
 
 export interface Statement {
   readonly database: string
@@ -90,7 +90,7 @@ export class ExpectedWork {
 export function keysOf({ database, sql = '', parameters = [] }: Statement): readonly number[] {
   const text = sql.slice(0, KEY_CHARACTERS_MAX)
   const values = parameters.filter((value) => typeof value !== 'object').join('\n')
-  const texts = [`${text}\n${values.slice(0, KEY_CHARACTERS_MAX)}`, shapeOf(text).key, '']
+  const texts = [`${text}\n${values.slice(0, KEY_CHARACTERS_MAX)}`, outlineOf(sql), '']
   return texts.map((key) => hashOf(`${database}\n${key}`))
 }
 

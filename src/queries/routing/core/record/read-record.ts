@@ -32,6 +32,8 @@ export const OVERDUE = { usualRatio: 10, longestRatio: 2, ms: 500, ifUnwellMs: 1
  * add to an overload.
  */
 const DEPARTURE_PAUSE_MS = 250
+/** A timeout counts against a copy only above this multiple of the statement's longest time. */
+const TIMED_OUT_RATIO = 1.25
 const FAILS_EVERYWHERE_MS = 60_000
 const COPIES_MAX = 1_024
 
@@ -278,9 +280,9 @@ export class ReadRecord {
    * Whether a sign of slowness may make the copy suspected now. Only one copy is suspected at a
    * time, so that the other copies are available for comparison.
    */
-  #heeds(nowMs: number, peerId: string, sign: Sign): boolean {
+  #heeds(nowMs: number, peerId: string, sign: Sign, maySuspect = this.#maySuspect): boolean {
     if (this.#hasSuspect(nowMs)) return false
-    return this.#copyOf(peerId).health.heeds(nowMs, sign) && this.#maySuspect(peerId, sign)
+    return this.#copyOf(peerId).health.heeds(nowMs, sign) && maySuspect(peerId, sign)
   }
 
   /**
@@ -328,19 +330,40 @@ export class ReadRecord {
    * healthy copy only becomes suspected, so that later runs at other copies can be compared with
    * it.
    */
-  handleStuck(nowMs: number, { peerId, ...trouble }: Departure, outline: string): void {
+  handleStuck(
+    nowMs: number,
+    { peerId, ...trouble }: Departure,
+    outline: string,
+    maySuspect?: MaySuspect,
+  ): void {
     const { hereMs = Infinity } = trouble
     const state = this.healthOf(nowMs, peerId)?.state
     const { health } = this.#copyOf(peerId)
     if (state === 'sick' || state === 'recovering') return health.blame(nowMs, trouble, outline)
-    if (health.ignores(nowMs, outline, hereMs) || !this.#heeds(nowMs, peerId, 'late')) return
+    if (health.ignores(nowMs, outline, hereMs) || !this.#heeds(nowMs, peerId, 'late', maySuspect))
+      return
     health.suspect(nowMs, 'late', trouble, [[outline, hereMs]])
     this.unwell.set(peerId, health)
   }
 
+  /**
+   * Records that a timeout has ended a read after `hereMs`. That counts against the copy if it is
+   * far longer than usual, unless reads wait at a different copy too. Then the statement is slow
+   * everywhere, and timeouts of that length no longer count.
+   */
+  handleTimedOut(nowMs: number, peerId: string, outline: string, hereMs: number): void {
+    const statement = this.statements.get(outline)
+    if (statement?.isKnown !== true || hereMs < TIMED_OUT_RATIO * statement.longestMs) return
+    if (!isFarLonger(hereMs, statement.usual.mean, this.#options)) return
+    const waitsAt = (id: string): boolean => this.healthOf(nowMs, id)?.trouble?.code === 'overdue'
+    if ([...this.unwell.keys()].some((id) => id !== peerId && waitsAt(id)))
+      return statement.handleDuration(hereMs)
+    // No estimate of a copy's speed sees a failed read, so nothing else would move the next one.
+    this.handleStuck(nowMs, { peerId, code: 'overdue', hereMs }, outline, () => true)
+  }
+
   #bePatient(outline: string | undefined, ms: number): void {
-    const statement = outline === undefined ? undefined : this.statements.get(outline)
-    if (statement !== undefined) statement.longestMs = Math.max(statement.longestMs, ms)
+    if (outline !== undefined) this.statements.get(outline)?.handleDuration(ms)
   }
 
   #copyOf(peerId: string): Copy {

@@ -19,8 +19,11 @@ export const WORK_MS_MIN = 0.1
  * (paces.ts). Speeds are multiples of the usual times, so the usual times must be steadier.
  */
 const USUAL_HALF_LIVES = 4
-/** Shrinks a statement's longest recorded time with each run, so that it halves in 256 runs. */
-const LONGEST_FADE = 2 ** (-1 / 256)
+/**
+ * A statement's longest time is kept for `heldRuns` runs, and then halves in 256 runs. So a run of
+ * that length is not overdue if it recurs within about a thousand runs.
+ */
+const LONGEST = { heldRuns: 768, fade: 2 ** (-1 / 256) } as const
 /** A statement's share of unusually slow runs is averaged over about this many runs. */
 const LATE_RUNS = 128
 /**
@@ -67,6 +70,7 @@ export class Statement {
   runs = 0
   /** The longest recent run. Some parameter values make a statement slow at every copy. */
   longestMs = 0
+  #heldUntilRun = 0
   /** The share of the statement's runs that took several times as long as usual. */
   lateRatio = 0
   /**
@@ -81,6 +85,13 @@ export class Statement {
    */
   get isKnown(): boolean {
     return this.runs > COLD_ANSWERS
+  }
+
+  /** Updates `longestMs`. A run of at least half that time keeps it from fading. */
+  handleDuration(ms: number): void {
+    if (2 * ms >= this.longestMs) this.#heldUntilRun = this.runs + LONGEST.heldRuns
+    const fade = this.runs > this.#heldUntilRun ? LONGEST.fade : 1
+    this.longestMs = Math.max(ms, fade * this.longestMs)
   }
 
   /**
@@ -199,7 +210,8 @@ export class StatementTimes {
     const laterMs = run.countedMs - usual.mean
     if (isCold || !run.isStarved || laterMs < 0 || laterMs > STARVED_MS_MAX)
       usual.add(age / USUAL_HALF_LIVES, run.countedMs, isCold ? 1 : Infinity)
-    statement.longestMs = Math.max(run.aloneMs, isCold ? 0 : LONGEST_FADE * statement.longestMs)
+    if (isCold) statement.longestMs = 0
+    statement.handleDuration(run.aloneMs)
     statement.lateRatio += (Number(run.isLate) - statement.lateRatio) / LATE_RUNS
     this.#anyRead.add(age, usual.mean, this.#reads++ <= COLD_ANSWERS ? 1 : Infinity)
     if (usual.mean < SHORT_READ_MS) this.#shortRead.add(age, usual.mean)

@@ -24,10 +24,7 @@ export interface UserAccess {
   readonly databases: Allowed
   /** False allows only statements that read. */
   readonly writes: boolean
-  /**
-   * True allows reading the statements of all clients. Nodes before 0.3.0 drop the field when they
-   * pass a record on, so its absence must not grant the right.
-   */
+  /** True allows reading the statements of all clients. Absent counts as false. */
   readonly monitors?: boolean
 }
 

@@ -97,6 +97,7 @@ function answering(members: readonly KeysMemberView[], part: Partial<KeysView> =
         fingerprints: [fresh, old],
         removed: [],
         retired: [old],
+        unused: [],
         members,
         ...part,
       }) satisfies KeysView,

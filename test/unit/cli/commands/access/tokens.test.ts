@@ -17,7 +17,7 @@ afterEach(async () => {
   await rm(dataDir, { recursive: true })
 })
 
-const control = (): unknown => ({ databases: [] })
+const control = (): unknown => ({ databases: [], listedServers: [] })
 const rdb = async (...args: string[]) =>
   await new FakeProcess({ control }).run(...args, '--data-dir', dataDir)
 
@@ -35,13 +35,7 @@ it('creates a token that the server knows, with its rights, and removes it', asy
   expect((await stat(join(dataDir, HTTP_TOKENS_FILE))).mode & 0o777).toBe(0o600)
   expect((await rdb('tokens:list')).stdout).toMatch(/grafana .*stock .*read .*2026-01-01/)
   expect((await rdb('tokens:add', 'grafana')).stderr).toContain('there is a token grafana')
-  await rdb('tokens:add', 'webshop')
-  expect((await rdb('tokens:remove', 'webshop')).stderr).not.toContain('last token')
-  const removed = await rdb('tokens:remove', 'grafana')
-  expect([removed.code, removed.stderr]).toEqual([
-    0,
-    expect.stringContaining('grafana was the last token') as string,
-  ])
+  expect((await rdb('tokens:remove', 'grafana')).code).toBe(0)
   expect(await loadHttpTokens(dataDir)).toEqual([])
   expect((await rdb('tokens:remove', 'grafana')).stderr).toContain('no token is called grafana')
 })

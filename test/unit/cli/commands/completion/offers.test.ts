@@ -35,12 +35,16 @@ const members = [
     },
   },
 ] as unknown as MemberView[]
+const orStatus =
+  (answer: unknown) =>
+  ({ method }: { method: string }) =>
+    method === 'status' ? { listedServers: [] } : answer
 const control: NonNullable<FakeOptions['control']> = (request) =>
   request.method === 'tables'
     ? [{ name: `${request.database}_2024`, files: ['a.csv'] }]
     : request.method === 'keys-list'
       ? { fingerprints: ['ab12', 'cd34'], removed: [], members: [] }
-      : members
+      : orStatus(members)(request)
 
 async function offered(...words: readonly string[]): Promise<string[]> {
   const { code, stdout, stderr } = await new FakeProcess({ control }).run(
@@ -148,7 +152,7 @@ describe('completion', () => {
         ['db:nodes', ''],
         ['peers:deny', ''],
       ].map(async (words) => {
-        const { stdout } = await new FakeProcess({ control: () => mixed as never }).run(
+        const { stdout } = await new FakeProcess({ control: orStatus(mixed) }).run(
           'complete',
           '--',
           ...words,

@@ -29,6 +29,7 @@ const measurement: MeasurementView = {
   log: '/nil/node.log',
 }
 const routing: RoutingConfigView = {
+  shared: [],
   database: 'users',
   node: 'local1',
   isServedHere: true,
@@ -337,6 +338,7 @@ describe('db:databases', () => {
     {
       name: 'users',
       path: '/nil/users',
+      differences: [],
       copies: [
         copy,
         { ...copy, peerId: 'b', node: 'remote1', isLocal: false, role: 'replica', ready: false },

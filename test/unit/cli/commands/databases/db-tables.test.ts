@@ -56,7 +56,8 @@ async function run(
 ): Promise<Outcome & { readonly process: FakeProcess }> {
   const answers = [...reports]
   const process = new FakeProcess({
-    control: () => {
+    control: ({ method }) => {
+      if (method === 'status') return { listedServers: [] }
       const answer = answers.length > 1 ? answers.shift() : answers[0]
       if (answer instanceof MeshError) throw answer
       return answer

@@ -215,6 +215,10 @@ const status = {
   listen: { tcpMultiaddrs: ['/ip4/10.0.0.1/tcp/7400'], udp: '10.0.0.1:7400' },
   http: null,
   alerts: [],
+  listedServers: [],
+  refusedPrimaries: [],
+  transactionsInDoubt: [],
+  pauses: [],
   nameConflict: false,
   partition: null,
   localHealth: { score: 0, max: 8 },
@@ -250,7 +254,13 @@ const answers = (changes: Partial<MeshAnswers> = {}): MeshAnswers => ({
   status,
   databases: [],
   members: [member('local1', null), member('b', 3), member('c', -4)],
-  keys: { fingerprints: ['a'], removed: [], members: [key('b'), key('c')] },
+  keys: {
+    retired: [],
+    unused: [],
+    fingerprints: ['a'],
+    removed: [],
+    members: [key('b'), key('c')],
+  },
   pathChecks: [],
   reachability: {
     name: 'local1',
@@ -275,8 +285,12 @@ describe('doctor: mesh', () => {
   it('compares no keys where nodes have none', () => {
     const silent = key('b', { fingerprints: null, problem: 'The stream was reset by the peer.' })
     const members = [silent]
-    expect(judged({ keys: { fingerprints: ['a'], removed: [], members } })).toHaveLength(1)
-    expect(judged({ keys: { fingerprints: [], removed: [], members } })).toEqual([])
+    expect(
+      judged({ keys: { retired: [], unused: [], fingerprints: ['a'], removed: [], members } }),
+    ).toHaveLength(1)
+    expect(
+      judged({ keys: { retired: [], unused: [], fingerprints: [], removed: [], members } }),
+    ).toEqual([])
   })
 
   it('reports no problem if all is well', () => {
@@ -332,14 +346,11 @@ describe('doctor: mesh', () => {
       'warn versions: members run different versions: b 0.1.0+240a9c54, c 0.1.0+ebb01667',
     ],
     [
-      'wire versions',
-      { members: [member('b', 1), member('c', 1, { wireVersion: 2 })] },
-      'warn versions: members use different protocol versions: b 1, c 2',
-    ],
-    [
       'keys',
       {
         keys: {
+          retired: [],
+          unused: [],
           fingerprints: ['a'],
           removed: [],
           members: [key('b', { agrees: false }), key('c')],
@@ -351,6 +362,8 @@ describe('doctor: mesh', () => {
       'keys that nobody reported',
       {
         keys: {
+          retired: [],
+          unused: [],
           fingerprints: ['a'],
           removed: [],
           members: [key('b', { fingerprints: null, problem: 'timed out' })],

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import {
   cheapReadsFinding,
+  farPrimaryFindings,
   tunnelFindings,
 } from '../../../../../src/cli/commands/doctor/read-checks.ts'
 import { ReadShares } from '../../../../../src/queries/routing/read-shares.ts'
@@ -29,4 +30,15 @@ it('does not repeat the remedy for an overload by short reads', () => {
     ...tunnelFindings([{ database: 'shop', reads }], status),
   ]
   expect(findings.map((one) => one?.remedy?.includes('servers=all'))).toEqual([true, false])
+})
+
+it('names consistency=node where reads wait for a distant primary', () => {
+  const reads = { windowMs: 1, total: 1, servers: [], stays: [] }
+  const findings = farPrimaryFindings([
+    { database: 'near', reads },
+    { database: 'far', reads: { ...reads, questionMs: 70.2 } },
+  ])
+  expect(findings.map(({ text, remedy }) => `${text} ${remedy}`)).toEqual([
+    expect.stringMatching(/^reads of far first wait 70 ms .* consistency=node/),
+  ])
 })

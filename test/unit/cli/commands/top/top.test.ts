@@ -33,7 +33,20 @@ const status: NodeStatusView = {
   http: null,
   alerts: [],
   listen: { tcpMultiaddrs: [], udp: '127.0.0.1:7400' },
-  databases: [{ name: 'users', role: 'primary', engine: 'duckdb', ready: true, lagMs: null }],
+  build: null,
+  isHttpOpen: false,
+  postgres: null,
+  restart: null,
+  settings: { version: 0, problems: [] },
+  listedServers: [],
+  refusedPrimaries: [],
+  transactionsInDoubt: [],
+  pauses: [],
+  coordination: null,
+  etcd: null,
+  databases: [
+    { problem: null, name: 'users', role: 'primary', engine: 'duckdb', ready: true, lagMs: null },
+  ],
   load: { cpuPercent: 20, memoryPercent: 40, inFlight: 1, overloaded: false, drill: false },
   members: { joining: 0, alive: 2, suspect: 0, failed: 1, left: 0 },
   localHealth: { score: 0, max: 8 },
@@ -42,7 +55,7 @@ const status: NodeStatusView = {
   counters: {
     queriesLocal: 100,
     queriesForwarded: 10,
-    queryServerFailed: 3,
+    queryLogFailed: 3,
     queriesServedForPeers: 7,
     datagramsSent: 1_000,
     datagramsSentBytes: 50_000,
@@ -56,6 +69,7 @@ function member(
 ): MemberView {
   return {
     record: {
+      labels: {},
       peerId: `id-${name}`,
       name,
       incarnation: 1,
@@ -135,7 +149,7 @@ describe('toSnapshot', () => {
           queriesLocal: 120,
           queriesLocalOverloaded: 2,
           queriesForwarded: 16,
-          queryServerFailed: 4,
+          queryLogFailed: 4,
           queriesServedForPeers: 8,
           datagramsSent: 1_100,
           datagramsReceived: 100,
@@ -155,7 +169,7 @@ describe('toSnapshot', () => {
   })
 
   it('does not count repeated attempts as failures', () => {
-    const counters = { ...status.counters, queriesRefused: 50, queryLogFailed: 2 }
+    const counters = { ...status.counters, queriesRefused: 50, queryLogFailed: 5 }
     const later = sample({ atMs: 12_000, status: { ...status, counters } })
     expect(toSnapshot(later, sample()).rates?.failed).toBe(1)
   })

@@ -16,7 +16,13 @@ it.each([
   expect([settingsOf(policy), policyOf(takeoverFieldsOf(policy))]).toEqual([settings, policy])
 })
 
+it('implies sync=1 with failover=auto, and does not write that down', () => {
+  const policy = policyOf({ failover: 'auto' }) ?? NO_POLICY
+  expect([settingsOf(policy).sync, takeoverFieldsOf(policy)['sync']]).toEqual([1, null])
+})
+
 it.each([
+  [{ failover: 'auto', withoutFollower: 'block', role: 'primary' }, false, null],
   [{ role: 'replica' }, true, null],
   [{ failover: 'auto', sync: 1 }, true, like(/^remove failover, sync: PostgreSQL/)],
   [{ sync: 1, follow: true }, false, like(/^remove sync: followers take/)],

@@ -49,7 +49,7 @@ function setup(silentAt: RegExp) {
     release: (state) => {
       released.push(state)
     },
-    traitsOf: () => Promise.resolve(null),
+    savepointOf: () => Promise.resolve(null),
     start: () => Promise.reject(new Error('not asked for')),
     onLost: ({ code }) => {
       lost.push(code)

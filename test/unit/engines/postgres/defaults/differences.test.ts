@@ -69,7 +69,23 @@ describe("the primary's defaults on the wire", () => {
     expect(decodeDefaults(text)).toEqual(mapOf(kept))
   })
 
-  it('are unknown from an older node, and hold no zero byte', () => {
+  it("mark a library's privileged setting, which 0.9.0 would try to set", () => {
+    const defaults = mapOf({
+      'plpgsql.variable_conflict': 'use_column',
+      lo_compat_privileges: 'on',
+      'app.vat': '19',
+    })
+    const text = encodeDefaults(defaults, Infinity)
+    // 0.9.0 takes the names as they come, and ignores one that no setting can have.
+    expect([...new URLSearchParams(text).keys()].sort()).toEqual([
+      '!plpgsql.variable_conflict',
+      'app.vat',
+      'lo_compat_privileges',
+    ])
+    expect(decodeDefaults(text)).toEqual(defaults)
+  })
+
+  it('are unknown after an empty response, and hold no zero byte', () => {
     for (const text of ['', '-']) expect(decodeDefaults(text) ?? decodeStamp(text)).toBeNull()
     expect(decodeDefaults('timezone=a%00b&xmloption=content')).toEqual(
       mapOf({ xmloption: 'content' }),

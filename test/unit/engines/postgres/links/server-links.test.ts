@@ -28,6 +28,7 @@ function open() {
     tryLogin: () => Promise.resolve<unknown>(null),
     poll: () => Promise.resolve(),
     queryServer: () => Promise.resolve(null),
+    fate: { hasCrashed: false },
   }
   const links = new ServerLinks({
     server: new ServerLife(() => watch),

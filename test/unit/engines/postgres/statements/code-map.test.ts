@@ -17,7 +17,7 @@ const map = new CodeMap([
   ['function', 'rename', "BEGIN EXECUTE 'UPDATE t SET ' || $1; END"],
   ['function', 'basket', 'BEGIN CREATE TABLE pg_temp.b (); END'],
   ['function', 'order', 'INSERT INTO orders VALUES (1)'],
-  ['volatile', 'basket', null],
+  ...['basket', 'order', 'rename', 'Set Any'].map((name) => ['volatile', name, null] as const),
   ['write', 'orders', 'basket('],
   ['read', 'order_view', 'orders random('],
   ['read', 'locker', 'pg_try_advisory_xact_lock('],
@@ -31,22 +31,22 @@ const map = new CodeMap([
 
 it.each([
   ['SELECT random() FROM order_view', ''],
-  ["SELECT nextval('s')", 'runs escapes tiesTransaction writes changesRows'],
+  ["SELECT nextval('s')", 'runs escapes tiesTransaction writes changesRows outlastsRollback'],
   ['SELECT t.add FROM t', 'runs'],
   [
     'SELECT local_tenant(1, 2), rename(1)',
-    'runs escapes tiesTransaction hidesLocalSetting usesSequence readsForeignTable writes changesRows',
+    'runs escapes tiesTransaction hidesLocalSetting usesSequence readsForeignTable writes changesRows outlastsRollback',
   ],
   ['SELECT tenant(1)', 'runs leavesState tiesTransaction'],
   [
     'SELECT enter (1)',
-    'runs leavesState pins hidesSetting tiesTransaction readsForeignTable writes changesRows',
+    'runs leavesState pins hidesSetting tiesTransaction readsForeignTable writes changesRows outlastsRollback',
   ],
   ['INSERT INTO orders', 'runs leavesState pins tiesTransaction usesSequence writes changesRows'],
   ['SELECT "order"()', 'runs leavesState pins tiesTransaction usesSequence writes changesRows'],
   ['TABLE locker', 'locks'],
   ['TABLE standbys', 'asksOwnServer'],
-  ['TABLE cached_again', 'needsPrimary'],
+  ['TABLE cached_again', 'needsPrimary asksPrimary'],
   ['TABLE prices', 'readsSequence readsForeignTable'],
 ])('%s has the effects "%s"', (sql, expected) => {
   const effects = map.effectsOf(namesIn(sql), sql.startsWith('INSERT'))
@@ -58,8 +58,12 @@ it.each([
   ['volatile', 'BEGIN INSERT INTO log VALUES (1); END', true],
   ['volatile', 'SELECT n FROM jobs FOR /* readers */ SHARE LIMIT 1', true],
   ['volatile', "BEGIN DO 'BEGIN DELETE FROM log; END'; END", true],
-  ['volatile', "# Don't fail.\nplpy.execute('DELETE FROM log')", true],
-  ['volatile', "spi_exec_query('DELETE FROM log')", true],
+  ['volatile', 'BEGIN PERFORM 1 FROM parents FOR SHARE; END', true],
+  ['volatile', 'SELECT 1 INTO copied', true],
+  ['volatile', 'BEGIN IF true THEN TRUNCATE log; END IF; END', true],
+  ['volatile', 'BEGIN UPDATE"log"SET n = 1; END', true],
+  ['volatile', 'SELECT CASE WHEN t.update THEN copy ELSE lock END, share FROM t', false],
+  ['stable', "BEGIN EXECUTE 'SELECT $1 + 1' INTO n USING 1; END", false],
   ['volatile', String.raw`SELECT 'a\''; DELETE FROM log; SELECT '1'`, true],
   ['volatile', 'BEGIN -- We update this each year.\nRETURN 1; END', false],
   ['volatile', "BEGIN RAISE 'call it with a number'; END", false],
@@ -69,6 +73,16 @@ it.each([
   const objects: StoredObject[] = [['function', 'f', body]]
   if (volatility === 'volatile') objects.push(['volatile', 'f', null])
   expect((new CodeMap(objects).effectsOf(['f(']) & Effect.changesRows) !== 0).toBe(expected)
+})
+
+it('counts a volatile function in another language as writing', () => {
+  const objects: StoredObject[] = [
+    ['function', 'f', "spi_exec_query('DELETE FROM log')"],
+    ['unreadable', 'f', null],
+  ]
+  expect(new CodeMap(objects).effectsOf(['f(']) & Effect.writes).toBe(0)
+  objects.push(['volatile', 'f', null])
+  expect(new CodeMap(objects).effectsOf(['f(']) & Effect.writes).toBe(Effect.writes)
 })
 
 it('lists the settings that the code names', () => {

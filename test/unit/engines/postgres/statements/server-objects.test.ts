@@ -1,8 +1,9 @@
 import { afterAll, describe, expect, it } from 'vitest'
 import { StatementClassifier } from '../../../../../src/engines/postgres/statements/classifier.ts'
 import { showsXidAge } from '../../../../../src/engines/postgres/statements/server-objects.ts'
+import { codeQueryOf } from '../../../../support/statement-kinds.ts'
 
-const classifier = new StatementClassifier(() => Promise.resolve([]))
+const classifier = new StatementClassifier(codeQueryOf(() => []))
 afterAll(() => classifier.close())
 
 describe('what depends on the server', () => {

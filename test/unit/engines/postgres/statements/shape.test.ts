@@ -3,7 +3,7 @@ import { parse } from 'libpg-query'
 import { expect, it } from 'vitest'
 import { readFacts } from '../../../../../src/engines/postgres/statements/statement-facts.ts'
 import { readKinds } from '../../../../../src/engines/postgres/statements/statement-kinds.ts'
-import { MOMENT, shapeOf } from '../../../../../src/sql/postgres-shape.ts'
+import { MOMENT, outlineOf, shapeOf } from '../../../../../src/sql/postgres-shape.ts'
 import { readMarks } from '../../../../../src/postgres-relay/state/statement-text.ts'
 import { runsOf } from '../../../../support/sweeps.ts'
 
@@ -63,6 +63,14 @@ it('leaves all that the full analysis finds', async () => {
     shared++
   }
   expect(shared).toBeGreaterThan(runsOf(500))
+})
+
+it('gives one key to the times of statements that differ in their literals', () => {
+  expect(outlineOf("select * from t where a = 12 and b = 'it''s'")).toBe(
+    outlineOf("select * from t where a = 7.5 and b = 'x'"),
+  )
+  expect(outlineOf('select a1 from t')).not.toBe(outlineOf('select a2 from t'))
+  expect(outlineOf('x'.repeat(1e6))).toHaveLength(1_000)
 })
 
 it('is the same for other literals and trace comments', () => {

@@ -1,32 +1,19 @@
 import { afterAll, describe, expect, it } from 'vitest'
 import { StatementClassifier } from '../../../../../src/engines/postgres/statements/classifier.ts'
-import type { CatalogQuery } from '../../../../../src/engines/postgres/statements/function-catalog.ts'
+import type { StoredObject } from '../../../../../src/engines/postgres/statements/code-map.ts'
 import { StatementParser } from '../../../../../src/engines/postgres/statements/statement-parser.ts'
-import { Savepoints } from '../../../../../src/engines/postgres/statements/statement-traits.ts'
+import { Savepoints } from '../../../../../src/engines/postgres/connections/savepoints.ts'
 import { traceOf } from '../../../../../src/engines/postgres/statements/statement-policy.ts'
+import { codeQueryOf } from '../../../../support/statement-kinds.ts'
 import { runsOf } from '../../../../support/sweeps.ts'
 
-const asked: string[][] = []
-const catalog: CatalogQuery = (_, [names]) => {
-  asked.push(names as string[])
-  return Promise.resolve(
-    (names as string[]).flatMap((name) =>
-      name.endsWith('writes')
-        ? [[name, 'public', 't']]
-        : name === 'random'
-          ? [[name, 'pg_catalog', 't']]
-          : [[name, 'public', 'f']],
-    ),
-  )
-}
-const open: Array<{ close(): void }> = []
-const classifier = (query: CatalogQuery): StatementClassifier => {
-  const created = new StatementClassifier(query)
-  open.push(created)
-  return created
-}
-const known = classifier(catalog)
-const alone = classifier(() => Promise.resolve(null))
+const objects: StoredObject[] = [
+  ['volatile', 'writes', null],
+  ['volatile', 'random', null],
+]
+const known = new StatementClassifier(codeQueryOf(() => objects))
+const alone = new StatementClassifier()
+const open: Array<{ close(): void }> = [known, alone]
 afterAll(() => {
   for (const each of open) each.close()
 })
@@ -55,14 +42,36 @@ describe('statements for PostgreSQL', () => {
       expect([sql, (await known.inspect(sql)).access]).toEqual([sql, access])
   })
 
-  it('what the catalog was asked about is known until it is forgotten', async () => {
-    asked.length = 0
-    await known.inspect('SELECT once(), once() FROM t')
-    await known.inspect('SELECT once() FROM u')
-    expect(asked).toEqual([['once']])
-    known.forget()
-    await known.inspect('SELECT once() FROM u')
-    expect(asked).toEqual([['once'], ['once']])
+  it('do not rely on a check that began before their function was defined', async () => {
+    const code = codeQueryOf(() => objects)
+    const [asked, answer] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const slow = new StatementClassifier(async (sql) => {
+      const value = await code(sql)
+      asked.resolve()
+      await answer.promise
+      return value
+    })
+    open.push(slow)
+    await slow.savepointOf('SELECT newest()')
+    const earlier = slow.inspect('TABLE t')
+    await asked.promise
+    objects.push(['volatile', 'newest', null])
+    setImmediate(answer.resolve)
+    expect((await slow.inspect('SELECT newest()')).access).toBe('write')
+    await earlier
+  })
+
+  it('of a read-only client call only usual functions while the check fails', async () => {
+    const code = codeQueryOf(() => objects)
+    let isUp = true
+    const flaky = new StatementClassifier(async (sql) => (isUp ? await code(sql) : null))
+    open.push(flaky)
+    await flaky.checkHarmless('SELECT mine()')
+    isUp = false
+    await expect(flaky.checkHarmless('SELECT later()')).rejects.toMatchObject({
+      code: 'ERR_FORBIDDEN',
+    })
+    await flaky.checkHarmless('SELECT now()')
   })
 
   it('without a catalog only the usual functions are reads', async () => {
@@ -110,10 +119,6 @@ describe('statements for PostgreSQL', () => {
   })
 
   it('may need a session within a transaction, where their traces are known', async () => {
-    const traits = async (sql: string): Promise<unknown> => {
-      await known.inspect(sql, true)
-      return await known.traitsOf(sql)
-    }
     for (const sql of [
       'SET x = 1',
       'SELECT pg_advisory_lock(1)',
@@ -131,9 +136,8 @@ describe('statements for PostgreSQL', () => {
       'CREATE TEMP TABLE t ON COMMIT DROP AS SELECT 1',
     ])
       expect([sql, traceOf((await known.inspect(sql, true)).facts) !== null]).toEqual([sql, false])
-    expect(await traits('ROLLBACK TO SAVEPOINT "A"')).toMatchObject({
-      savepoint: { step: 'return', name: 'A' },
-    })
+    const { facts } = await known.inspect('ROLLBACK TO SAVEPOINT "A"', true)
+    expect(facts.savepoint).toEqual({ step: 'return', name: 'A' })
     for (const sql of ['COMMIT', 'ROLLBACK', "PREPARE TRANSACTION 'x'", 'COPY t TO STDOUT'])
       await expect(known.inspect(sql, true), sql).rejects.toMatchObject({ code: 'ERR_SQL' })
     const savepoints = new Savepoints()

@@ -53,7 +53,7 @@ describe('load snapshots', () => {
     })
   })
 
-  it('carry the first 64 of 256 databases in the fields that version 0.2 reads', () => {
+  it('carry the first 64 of 256 databases in fields of their own', () => {
     const names = Array.from({ length: 256 }, (_, index) => `a_long_name_of_a_database_${index}`)
     const lagsMs = Object.fromEntries(names.map((name, index) => [name, index]))
     const many = { ...snapshot, readyDatabases: names, lagsMs }

@@ -45,6 +45,7 @@ async function open(
     folderPath: folder,
     self,
     options,
+    oldPeers: { isRefused: () => false },
     permissions: { view: () => [] },
     mesh: { setAllowed },
     datagrams: { setAllowed },

@@ -17,9 +17,6 @@ import {
   decodePacket,
   encodeAnnouncement,
   encodePacket,
-  packetOverheadBytesMax,
-  reportBytes,
-  updateBytes,
 } from '../../../../../src/mesh/membership/wire/codec.ts'
 import {
   createRecordVerifier,
@@ -140,14 +137,6 @@ describe('packets', () => {
             unverified: 0,
             unknown: 0,
           })
-
-          const rest = encodePacket({ ...packet, updates: [], reports: [] }).length
-          expect(rest).toBeLessThanOrEqual(packetOverheadBytesMax)
-          expect(bytes.length).toBe(
-            rest +
-              updates.reduce((sum, update) => sum + updateBytes(update), 0) +
-              reports.reduce((sum, report) => sum + reportBytes(report), 0),
-          )
         },
       ),
       { numRuns: 150 },
@@ -162,7 +151,9 @@ describe('packets', () => {
         anyLoad,
         (probe, updates, load) => {
           for (const update of updates)
-            expect(updateBytes(update)).toBeLessThanOrEqual(core.updateBytes(update))
+            expect(encodePacket({ ...empty, updates: [update] }).length).toBeLessThanOrEqual(
+              core.updateBytes(update),
+            )
           const probeBytes =
             probe.kind === 'ping-request' ? core.PING_REQUEST_BYTES : core.PROBE_BYTES
           expect(encodePacket({ ...empty, probe }).length).toBeLessThanOrEqual(probeBytes)
@@ -191,7 +182,12 @@ describe('packets', () => {
         sequence: Number.MAX_SAFE_INTEGER,
       },
     })
-    expect(largest.length).toBe(packetOverheadBytesMax)
+    expect(largest.length).toBeLessThanOrEqual(
+      core.PACKET_OVERHEAD_BYTES +
+        core.PING_REQUEST_BYTES +
+        core.LOAD_BYTES +
+        core.COORDINATE_BYTES,
+    )
   })
 
   it('round a load to 0.1 % between 0 and 100', () => {

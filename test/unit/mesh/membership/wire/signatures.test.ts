@@ -21,7 +21,7 @@ beforeAll(async () => {
 })
 
 describe('records', () => {
-  it('carry the first 64 of 256 databases in the field that version 0.2 reads', () => {
+  it('carry the first 64 of 256 databases in a field of their own', () => {
     const databases = Array.from({ length: 256 }, (_, index) => ({
       name: `a_long_name_of_a_database_${index}`,
       role: 'replica' as const,

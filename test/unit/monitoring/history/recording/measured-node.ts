@@ -104,6 +104,7 @@ export async function measuredNode(at: string, options: object = {}): Promise<Me
 export function memberView(name: string, overrides: Partial<MemberView> = {}): MemberView {
   return {
     record: {
+      labels: {},
       peerId: `peer-${name}`,
       name,
       incarnation: 1,

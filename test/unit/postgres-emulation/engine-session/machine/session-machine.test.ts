@@ -87,7 +87,7 @@ describe('descriptions', () => {
     expect(session.work).toEqual(['describe select $1'])
   })
 
-  it('come from a started read where a node of an older version answers', () => {
+  it('come from a started read where the engine cannot describe', () => {
     const session = new SessionTranscript(mesh, () => refused)
     const describeOnce = (sql: string): string[] =>
       session.send(client.parse(sql), client.describeStatement(), client.sync()).slice(1, -1)

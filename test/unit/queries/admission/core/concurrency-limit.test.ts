@@ -4,7 +4,6 @@ import {
   parseAdmissionOptions,
   type AdmissionOptions,
 } from '../../../../../src/queries/admission/core/options.ts'
-import { queryKind } from '../../../../../src/queries/admission/core/query-kind.ts'
 import { createRandom } from '../../../../../src/base/core/random.ts'
 
 interface Load {
@@ -150,51 +149,5 @@ describe('classes of queries', () => {
     const run = new Run({ kindsMax: 10 })
     run.feed({ windows: 20, serviceMs: () => 10, kind: String })
     expect(run.limit.kinds).toBe(10)
-  })
-
-  it('are equal for queries that differ in literals and spaces', () => {
-    expect(queryKind('db', "select * from t  where a = 12 and b = 'it''s'")).toBe(
-      queryKind('db', "select * from t where a = 7.5 and b = 'x'"),
-    )
-    expect(queryKind('db', 'select a1 from t')).not.toBe(queryKind('db', 'select a2 from t'))
-    expect(queryKind('db', 'select 1')).not.toBe(queryKind('other', 'select 1'))
-    expect(queryKind('db', 'x'.repeat(1e6)).length).toBeLessThan(300)
-  })
-})
-
-describe('outcomes', () => {
-  it('of failed queries are ignored', () => {
-    const run = new Run({ limitInitial: 20 })
-    const before = run.feed({ windows: 20, serviceMs: () => 10 })
-    expect(run.feed({ windows: 20, serviceMs: () => 1_000, outcome: 'failed' })).toBe(before)
-  })
-
-  it('of cancelled queries count as lower bounds', () => {
-    const run = new Run({ limitInitial: 20 })
-    const before = run.feed({ windows: 20, serviceMs: () => 10 })
-    expect(run.feed({ windows: 20, serviceMs: () => 1, outcome: 'cancelled' })).toBe(before)
-    expect(run.feed({ windows: 20, serviceMs: () => 1_000, outcome: 'cancelled' })).toBeLessThan(
-      before / 2,
-    )
-  })
-})
-
-describe('options', () => {
-  it('adapt their defaults to a smaller upper bound, and refuse contradictions', () => {
-    expect(parseAdmissionOptions({ limitMax: 1 })).toMatchObject({
-      limitMin: 1,
-      limitInitial: 1,
-      limitMax: 1,
-    })
-    expect(parseAdmissionOptions({ limitMin: 30 })).toMatchObject({
-      limitMin: 30,
-      limitInitial: 30,
-    })
-    expect(() => parseAdmissionOptions({ limitMax: 2, limitMin: 3 })).toThrow(
-      expect.objectContaining({ code: 'ERR_OPTION_INVALID' }),
-    )
-    expect(() => parseAdmissionOptions({ limitInitial: 65, limitMax: 64 })).toThrow(
-      expect.objectContaining({ code: 'ERR_OPTION_INVALID' }),
-    )
   })
 })

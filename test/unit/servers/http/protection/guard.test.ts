@@ -1,16 +1,18 @@
 import { describe, expect, it } from 'vitest'
-import {
-  Guard,
-  SESSION_COOKIE,
-  SESSION_MS,
-} from '../../../../../src/servers/http/protection/guard.ts'
+import { Guard } from '../../../../../src/servers/http/protection/guard.ts'
+import { SESSION_MS, Sessions } from '../../../../../src/servers/http/protection/sessions.ts'
 
-const open = new Guard({ token: null, tls: null }, () => 0)
+let nowMs = 1_000_000
+const sessionsOf = (peerId: string, isSecure = false) =>
+  new Sessions({ peerId, isSecure, clock: { wallMs: () => nowMs } })
+const isOwnUser = () => Promise.resolve(false)
+const guardOf = (token: string | null, sessions = sessionsOf('near')) =>
+  new Guard({ token, tls: null }, sessions, { isOwnUser, secret: null })
+
+const open = guardOf(null)
 const token = 'correct-horse-battery'
 const crossSite = expect.objectContaining({ code: 'ERR_CROSS_SITE' }) as Error
 const noToken = expect.objectContaining({ code: 'ERR_TOKEN' }) as Error
-
-const sessionOf = (guard: Guard): string => guard.sessionCookie(guard.find(token)!)
 
 describe('the Host header', () => {
   it.each([
@@ -52,9 +54,7 @@ describe('the Host header', () => {
   })
 
   it('may be any name if the server has a token', () => {
-    expect(() =>
-      new Guard({ token, tls: null }, () => 0).checkHost({ host: 'db.example' }),
-    ).not.toThrow()
+    expect(() => guardOf(token).checkHost({ host: 'db.example' })).not.toThrow()
   })
 })
 
@@ -83,15 +83,15 @@ describe('a request with the headers', () => {
 })
 
 describe('the token', () => {
-  const guard = new Guard({ token, tls: null }, () => 0)
+  const guard = guardOf(token)
 
   it('is required only if configured', () => {
     expect(() => open.checkToken({})).not.toThrow()
     expect(() => guard.checkToken({})).toThrow(noToken)
   })
 
-  it('is refused by a server that has none, which lets in requests without one', () => {
-    const removed = new Guard({ token, tls: null }, () => 0)
+  it('is refused by a server that has none, which leaves other requests to the check of the user', () => {
+    const removed = guardOf(token)
     removed.use({ token: null, tls: null })
     expect(() => removed.checkToken({ authorization: `Bearer ${token}` })).toThrow(noToken)
     expect(removed.checkToken({})).toBeNull()
@@ -119,52 +119,51 @@ describe('the token', () => {
   )
 })
 
+describe("the owner's secret", () => {
+  it('counts only while the node has no tokens', () => {
+    const guard = new Guard({ token: null, tls: null }, sessionsOf('near'), {
+      isOwnUser,
+      secret: 'own',
+    })
+    expect(guard.checkToken({ authorization: 'Bearer own' })).toMatchObject({ writes: true })
+    guard.use({ token, tls: null })
+    expect(() => guard.checkToken({ authorization: 'Bearer own' })).toThrow(noToken)
+  })
+})
+
 describe('a session', () => {
-  let nowMs = 1_000_000
-  const guard = new Guard({ token, tls: null }, () => nowMs)
+  const sessions = sessionsOf('near')
+  const guard = guardOf(token, sessions)
+  const known = guard.find(token)!
   const cookieOf = (header: string): string => header.slice(0, header.indexOf(';'))
 
   it('is a protected cookie that does not contain the token', () => {
-    const header = sessionOf(guard)
+    const header = sessions.open(known)
     expect(header).toMatch(
-      new RegExp(
-        `^${SESSION_COOKIE}=[0-9]+\\.[0-9a-f]{64}; Path=/; Max-Age=43200; HttpOnly; SameSite=Strict$`,
-      ),
+      /^reedbase_session_near=[0-9a-f]{64}; Path=\/; Max-Age=43200; HttpOnly; SameSite=Strict$/,
     )
-    expect(header).not.toContain(token)
-    expect(
-      sessionOf(
-        new Guard(
-          { token, tls: { certPath: '/cert', cert: Buffer.alloc(0), key: Buffer.alloc(0) } },
-          () => nowMs,
-        ),
-      ),
-    ).toMatch(/; Secure$/)
-    expect(() => guard.checkToken({ cookie: `theme=dark; ${cookieOf(header)}` })).not.toThrow()
+    expect(sessionsOf('near', true).open(known)).toMatch(/; Secure$/)
+    const ofOtherNode = cookieOf(sessionsOf('far').open(known))
+    expect(guard.checkToken({ cookie: `${ofOtherNode}; ${cookieOf(header)}` })).toBe(known.rights)
   })
 
   it('ends after 12 hours, with the process, or when changed', () => {
-    const cookie = cookieOf(sessionOf(guard))
-    expect(() => new Guard({ token, tls: null }, () => nowMs).checkToken({ cookie })).toThrow(
-      noToken,
-    )
-    const [, value = ''] = cookie.split('=')
-    const [endMs = '', signature = ''] = value.split('.')
-    expect(() =>
-      guard.checkToken({ cookie: `${SESSION_COOKIE}=${Number(endMs) + 1}.${signature}` }),
-    ).toThrow(noToken)
-    expect(() =>
-      guard.checkToken({
-        cookie: `${SESSION_COOKIE}=${endMs}.${signature.replace(/^./, (first) => (first === '0' ? '1' : '0'))}`,
-      }),
-    ).toThrow(noToken)
+    const cookie = cookieOf(sessions.open(known))
+    expect(() => guardOf(token).checkToken({ cookie })).toThrow(noToken)
+    expect(() => guard.checkToken({ cookie: `${cookie}0` })).toThrow(noToken)
     nowMs += SESSION_MS
     expect(() => guard.checkToken({ cookie })).toThrow(noToken)
   })
 
+  it('ends alone at a sign-out', () => {
+    const [ended, other] = [cookieOf(sessions.open(known)), cookieOf(sessions.open(known))]
+    sessions.end(ended)
+    expect(() => guard.checkToken({ cookie: ended })).toThrow(noToken)
+    expect(guard.checkToken({ cookie: other })).toBe(known.rights)
+  })
+
   it('does not help a request with a wrong token', () => {
-    expect(() =>
-      guard.checkToken({ authorization: 'Bearer wrong', cookie: cookieOf(sessionOf(guard)) }),
-    ).toThrow(noToken)
+    const cookie = cookieOf(sessions.open(known))
+    expect(() => guard.checkToken({ authorization: 'Bearer wrong', cookie })).toThrow(noToken)
   })
 })

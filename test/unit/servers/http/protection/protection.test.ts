@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { parseNodeOptions } from '../../../../../src/node/config/options.ts'
-import { isLoopback } from '../../../../../src/servers/listening/client-address.ts'
+import { isLoopback } from '../../../../../src/base/net/loopback.ts'
 import { loadProtection } from '../../../../../src/servers/http/protection/protection.ts'
 import {
   CERTIFICATE,

@@ -22,6 +22,9 @@ const machine = (waitMs: number | null = null): LoginMachine =>
   new LoginMachine({
     offersTls: false,
     needsTls: false,
+    wayOf: () => 'user',
+    passesTrust: () => false,
+    ownerSecret: null,
     verifierOf: (user) => (user === 'ann' ? ann : null),
     waitMs: () => waitMs,
     decoySaltOf: () => Buffer.alloc(32, 2),

@@ -2,6 +2,7 @@
 import { inspect } from 'node:util'
 import { describe, expect, it } from 'vitest'
 import {
+  type LoginEffect,
   LoginMachine,
   type LoginRules,
 } from '../../../../../src/servers/postgres/login/login-machine.ts'
@@ -17,15 +18,22 @@ const verifier = createVerifier('pencil', Buffer.from('0123456789abcdef'))
 const open: LoginRules = {
   offersTls: false,
   needsTls: false,
-  verifierOf: null,
+  wayOf: () => 'owner',
+  verifierOf: () => null,
+  passesTrust: () => false,
+  ownerSecret: null,
   decoySaltOf: () => Buffer.alloc(32),
   createNonce: () => NONCE,
   waitMs: () => null,
 }
-const withUsers = { ...open, verifierOf: () => verifier }
+const withUsers: LoginRules = { ...open, wayOf: () => 'user', verifierOf: () => verifier }
 
 /** Feeds the machine with bytes, and returns what it does: texts are bytes for the client. */
-function run(machine: LoginMachine, sent: string): unknown[] {
+function run(
+  machine: LoginMachine,
+  sent: string,
+  { isOwner = true, isOtherRole = false } = {},
+): unknown[] {
   const messages = new ClientMessages(10_000)
   const bytes = Buffer.from(sent, 'latin1')
   const packet = machine.isAuthenticating ? messages.pushOne(bytes) : messages.pushStartup(bytes)
@@ -33,10 +41,13 @@ function run(machine: LoginMachine, sent: string): unknown[] {
   const effects = machine.isAuthenticating
     ? machine.handleMessage(String.fromCharCode(packet[0] as number), packet.subarray(5))
     : machine.handlePacket(packet)
-  // No server offers its verifiers here.
-  const all = effects.flatMap((effect) =>
-    effect.kind === 'challenge' ? machine.handleChallenge(null) : [effect],
-  )
+  const answer = (effect: LoginEffect): LoginEffect[] => {
+    // No server offers its verifiers here.
+    if (effect.kind === 'challenge') return machine.handleChallenge(null).flatMap(answer)
+    if (effect.kind === 'identify') return machine.handleCaller(isOwner).flatMap(answer)
+    return effect.kind === 'name' ? machine.handleName(isOtherRole).flatMap(answer) : [effect]
+  }
+  const all = effects.flatMap(answer)
   return all.map((effect) => {
     if (effect.kind === 'send') return effect.bytes.toString('latin1')
     if (effect.kind === 'end') return /C(\w{5})\0M([^\0]*)/.exec(effect.bytes.toString())?.slice(1)
@@ -57,11 +68,11 @@ const ann = {
   minor: 0,
 }
 
-describe('a client of a database with roles=server', () => {
+describe('a client of a PostgreSQL server', () => {
   const ASKED = 'R\0\0\0\x08\0\0\0\x03'
   const PASSWORD = 'p\0\0\0\x0bpencil\0'
   const WRONG = { C: '28P01', M: 'wrong' }
-  const rules: LoginRules = { ...withUsers, roleLoginAt: () => 'password' }
+  const rules: LoginRules = { ...withUsers, wayOf: () => 'role' }
 
   it('is authenticated only once a server has accepted its password', () => {
     const machine = new LoginMachine(rules)
@@ -108,19 +119,44 @@ describe('a client of a database with roles=server', () => {
   })
 
   it('is asked for a password only if the server asks, where it may be trusted', () => {
-    const machine = new LoginMachine({ ...open, roleLoginAt: () => 'trust' })
+    const machine = new LoginMachine({ ...open, wayOf: () => 'role', passesTrust: () => true })
     expect(run(machine, STARTUP)).toMatchObject([{ role: { password: null, mayBeTrusted: true } }])
     expect(machine.handleRefused(WRONG)).toEqual([{ kind: 'send', bytes: Buffer.from(ASKED) }])
     expect(run(machine, PASSWORD)).toMatchObject([{ kind: 'verify' }])
     expect(machine.handleRefused(WRONG).at(-1)).toMatchObject({ kind: 'end' })
   })
+
+  it.each([
+    [true, 'logged-in'],
+    [false, 'end'],
+  ])("whom the server trusts enters only as the node's Unix user (%s)", (isOwner, kind) => {
+    const machine = new LoginMachine({ ...open, wayOf: () => 'role', passesTrust: () => true })
+    run(machine, STARTUP)
+    expect(machine.handleAccepted()).toEqual([{ kind: 'identify' }])
+    expect(machine.handleCaller(isOwner).at(-1)?.kind).toBe(kind)
+  })
+
+  it.each([
+    [{ isOwner: true, isOtherRole: false }, [AUTHENTICATED, ann]],
+    [{ isOwner: true, isOtherRole: true }, [ASKED]],
+    [{ isOwner: false, isOtherRole: false }, [ASKED]],
+  ])("gets the node's role only as its Unix user, unless it names another: %j", (who, effects) => {
+    const machine = new LoginMachine({ ...open, wayOf: () => 'owner-or-role' })
+    expect(run(machine, STARTUP, who)).toEqual(effects)
+  })
 })
 
 describe('a client', () => {
-  it('of this host enters without a password while there are no users', () => {
+  it("of the node's Unix user enters without a password while there are no users", () => {
     const machine = new LoginMachine(open)
     expect(run(machine, TLS_REQUEST)).toEqual(['N'])
     expect(run(machine, STARTUP)).toEqual([AUTHENTICATED, ann])
+  })
+
+  it('of another Unix user is refused', () => {
+    expect(run(new LoginMachine(open), STARTUP, { isOwner: false })).toEqual([
+      ['28000', expect.stringContaining('needs a password')],
+    ])
   })
 
   it('proves its password, and gets a proof of the server', () => {
@@ -171,7 +207,7 @@ describe('a client', () => {
     ['wrong password', verifier],
     ['unknown user', null],
   ])('is refused with a %s, and cannot tell which it is', (_, known) => {
-    const machine = new LoginMachine({ ...open, verifierOf: () => known })
+    const machine = new LoginMachine({ ...withUsers, verifierOf: () => known })
     run(machine, STARTUP)
     expect(
       run(machine, 'p\0\0\x006SCRAM-SHA-256\0\0\0\0 n,,n=,r=uu9hRn3nZ7/x1trlE9qdJnsa'),
@@ -187,7 +223,8 @@ describe('a client', () => {
   it('with a newer protocol, or options of one, learns what this server supports', () => {
     const parameters = { user: 'ann', '_pq_.later': 'on' }
     expect(run(new LoginMachine(open), startup(9, parameters))).toEqual([
-      `v\0\0\0\x17\0\x03\0\x02\0\0\0\x01_pq_.later\0${AUTHENTICATED}`,
+      'v\0\0\0\x17\0\x03\0\x02\0\0\0\x01_pq_.later\0',
+      AUTHENTICATED,
       { kind: 'logged-in', login: { user: 'ann', database: 'ann', settings: new Map() }, minor: 2 },
     ])
     expect(run(new LoginMachine(open), startup(2, { user: 'ann' }))).toEqual([

@@ -289,7 +289,7 @@ function whyText(
 }
 
 /** Returns "disk=ssd, gpu"; empty without labels. */
-function labelsText({ labels = {} }: Pick<MemberRecordView, 'labels'>): string {
+function labelsText({ labels }: Pick<MemberRecordView, 'labels'>): string {
   return Object.entries(labels)
     .map(([key, value]) => (value === '' ? key : `${key}=${value}`))
     .join(', ')

@@ -270,6 +270,19 @@ describe('the policy', () => {
     expect(started(recordOf(found), own).machine.next(0, [])).toEqual([change(wanted, 1)])
   })
 
+  it('turns sync on for failover=auto in a record of 0.9.0, and keeps a later command', () => {
+    const released = { isAutomatic: true, isSynchronous: false, blocksAlone: false }
+    const implied = { ...SYNC, isSyncImplied: true }
+    const next = (found: object, own: Policy | null) =>
+      started(recordOf(found), own).machine.next(0, [])
+    for (const own of [null, implied])
+      expect(next({ policy: released }, own)).toEqual([change({ policy: implied }, 1)])
+    expect(next({ policy: released }, ASYNC)).toEqual([change({ policy: ASYNC }, 1)])
+    expect(next({ policy: MANUAL, configured: released }, implied)).toEqual([
+      change({ policy: MANUAL, configured: implied }, 1),
+    ])
+  })
+
   it('is none without settings and record', () => {
     expect(started(null, null).machine.next(0, [])).toEqual([change({ policy: NO_POLICY }, 0)])
   })

@@ -30,10 +30,15 @@ describe('cluster keys', () => {
     ['no 32 bytes', [new Uint8Array(31)]],
     ['there twice', [key, Uint8Array.from(key)]],
   ])('are refused when they are %s, at the start and later', (_what, keys) => {
-    expect(() => new Encrypters({ keys, label: 'reedbase', onKnock: () => undefined })).toThrow(
-      expect.objectContaining({ code: 'ERR_KEYRING_DAMAGED' }),
-    )
-    const encrypters = new Encrypters({ keys: [key], label: 'reedbase', onKnock: () => undefined })
+    expect(
+      () => new Encrypters({ keys, label: 'reedbase', onKnock: () => undefined, isOpen: false }),
+    ).toThrow(expect.objectContaining({ code: 'ERR_KEYRING_DAMAGED' }))
+    const encrypters = new Encrypters({
+      keys: [key],
+      label: 'reedbase',
+      onKnock: () => undefined,
+      isOpen: false,
+    })
     expect(() => {
       encrypters.setKeys(keys)
     }).toThrow(expect.objectContaining({ code: 'ERR_KEYRING_DAMAGED' }))

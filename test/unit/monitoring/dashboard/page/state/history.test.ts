@@ -263,6 +263,7 @@ describe('recorded values', () => {
 
   it('are requested for the fewest databases that cover all peers', () => {
     const database = (name: string, ...peers: string[]): DatabaseView => ({
+      differences: [],
       name,
       path: null,
       copies: ['self', ...peers].map((peerId) => ({

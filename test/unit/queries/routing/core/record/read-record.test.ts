@@ -196,6 +196,39 @@ describe('an overdue read', () => {
   })
 })
 
+it('does not take a slow run for overdue if it recurs within a thousand runs', () => {
+  const { read, overdueMs } = open({ maySuspect: false })
+  read('a', 910)
+  for (let round = 0; round < 3; round++) {
+    read('a', 10, { times: 1_000 })
+    expect(overdueMs()).toBeGreaterThan(900)
+    read('a', 900)
+  }
+  read('a', 10, { times: 1_500 })
+  expect(overdueMs()).toBe(500)
+})
+
+describe('a read that times out', () => {
+  it('counts against its copy only if it is far longer than usual', () => {
+    const { record, time, read, state } = open({ maySuspect: false })
+    record.handleTimedOut(time.nowMs, 'a', 'q', 15)
+    record.handleTimedOut(time.nowMs, 'a', 'new', 250)
+    expect(state()).toBe('healthy')
+    record.handleTimedOut(time.nowMs, 'a', 'q', 250)
+    read('b', 10, { times: 2 })
+    expect(state()).toBe('sick')
+  })
+
+  it('no longer counts once it has timed out at two copies', () => {
+    const { record, time, state } = open()
+    for (const peerId of ['a', 'b']) record.handleTimedOut(time.nowMs, peerId, 'q', 250)
+    expect([state(), state('b')]).toEqual(['suspected', 'healthy'])
+    time.nowMs += 10_000
+    record.handleTimedOut(time.nowMs, 'a', 'q', 255)
+    expect(state()).toBe('healthy')
+  })
+})
+
 describe('a damaged copy', () => {
   const damaged = { peerId: 'a', code: 'damaged', error: 'error XX001' } as const
 

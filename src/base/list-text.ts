@@ -1,6 +1,0 @@
-/** Joins items as `a`, `a and b` or `a, b and c`. */
-export function listText(items: readonly string[]): string {
-  return items.length < 2
-    ? items.join('')
-    : `${items.slice(0, -1).join(', ')} and ${items.at(-1) ?? ''}`
-}
