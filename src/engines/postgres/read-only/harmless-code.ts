@@ -35,7 +35,7 @@ const MAY_ACT = patternOf(`pg_* lo_* brin_* gin_* binary_upgrade_* query_to_* cu
   plpgsql_* dsnowball_* ts_stat ts_rewrite loread lowrite nextval setval setseed amvalidate`)
 
 /** Functions of extensions that run the SQL in their arguments, although they are not volatile. */
-export const RUNS_SQL = patternOf('crosstab crosstab2 crosstab3 crosstab4 connectby xpath_table')
+export const RUNS_SQL = /^(?:crosstab[234]?|connectby|xpath_table)$/
 
 const COMMENT = /--.*|\/\*[^]*?(\*\/|$)/g
 const COMMAND =

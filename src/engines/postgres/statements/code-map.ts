@@ -326,7 +326,8 @@ export class CodeMap {
   #findWrites(sql: string): number {
     // A bulk load is too long to lex in this thread, so any occurrence of a token counts.
     const isLong = sql.length > LEXED_CHARACTERS_MAX
-    const { tokens, indirect } = readCode(isLong ? '' : sql)
+    const { tokens, indirect, passesSql } = readCode(isLong ? '' : sql)
+    if (passesSql) return ANY_WRITE
     const lower = isLong ? `:: ${sql.toLowerCase()}` : ''
     // The empty token occurs in every text.
     const has = (token: string): boolean => lower.includes(token.replace(/^\.|\($/, ''))
@@ -408,11 +409,12 @@ export class CodeMap {
       if (kind === 'foreign') this.#add(changeOf(name), ANY_WRITE)
       if (code === null || /^(?:foreign|setting|operator)$/.test(kind)) continue
       if (kind === 'read' && materialized.has(written)) continue
-      const { tokens, indirect, writes, mayDoAnything } = readCode(code)
+      const { tokens, indirect, writes, mayDoAnything, passesSql } = readCode(code)
       // The server refuses the writing commands of a function that is not volatile.
       const mayWrite = kind === 'trigger' || (kind === 'function' && volatile.has(written))
       if (code === LOCKS_ROWS || (mayWrite && writes)) this.#add(key, WRITING)
       if (mayDoAnything) this.#add(key, mayWrite ? ANY_WRITE : Effect.changesRows)
+      if (passesSql && kind !== 'function') this.#add(key, ANY_WRITE)
       const inStrings = kind === 'function' && unreadable.has(written) ? namesIn(code) : []
       for (const used of [...tokens, ...indirect, ...inStrings]) {
         addUser(users, key, used)

@@ -10,7 +10,10 @@ import { RUNS_SQL } from '../read-only/harmless-code.ts'
 
 /** Facts from the tokens of SQL or PL/pgSQL, including those of a constant EXECUTE or DO. */
 export interface CodeFacts {
-  /** Names, calls as `name(`, fields as `.name`, operators, and `::` for any cast. */
+  /**
+   * Names, calls as `name(`, fields as `.name`, operators, `::` for any cast, and the names among
+   * the declarations of variables as `declare name`.
+   */
   readonly tokens: Set<string>
   /** The names that a parse tree does not show as used: in strings, or called as `(value).name`. */
   readonly indirect: Set<string>
@@ -18,6 +21,8 @@ export interface CodeFacts {
   writes: boolean
   /** It runs computed SQL, or has a command that no rollback undoes. */
   mayDoAnything: boolean
+  /** It gives computed SQL to a function such as `crosstab`. */
+  passesSql: boolean
   /** It can change its session only through the code that it names. */
   onlyHandlesRows: boolean
 }
@@ -71,6 +76,8 @@ const NOT_UNDONE = /^(?:COMMIT|ROLLBACK|COPY|LOAD|CHECKPOINT)$/
 /** PostgreSQL cuts longer names. */
 const NAME_MAX = 63
 const AFTER_CONSTANT = /^(?:;|INTO|USING|LOOP)$/
+const isConstant = ({ kind, text }: { kind: TokenKind | null; text: string }): boolean =>
+  kind === 'string' || kind === 'number' || /^(?:,|::|text)$/i.test(text)
 
 export function readCode(code: string): CodeFacts {
   const facts: CodeFacts = {
@@ -78,11 +85,13 @@ export function readCode(code: string): CodeFacts {
     indirect: new Set(),
     writes: false,
     mayDoAnything: false,
+    passesSql: false,
     onlyHandlesRows: !UNCERTAIN.test(code) && !dependsOnStringSetting(code),
   }
   // With `standard_conforming_strings` off, a string goes on after a quote behind a backslash.
   const texts = dependsOnStringSetting(code) ? [code, code.replace(/\\[^]/g, '__')] : [code]
   for (const text of texts) texts.push(...addFacts(text, facts))
+  facts.mayDoAnything ||= facts.passesSql
   const runsSql = [...facts.tokens].some((token) => RUNS_SQL.test(token))
   if (runsSql || facts.mayDoAnything) for (const name of namesIn(code)) facts.indirect.add(name)
   return facts
@@ -98,7 +107,7 @@ function addFacts(code: string, facts: CodeFacts): string[] {
       word: lexer.keyword || code.charAt(lexer.start),
     })
   const strings: string[] = []
-  let isInBlock = false
+  let [isInBlock, isDeclaring] = [false, false]
   for (const [at, { kind, text, word }] of tokens.entries()) {
     const [before = ';', after = ';', last = ';'] = [-1, 1, 2].map((by) => tokens[at + by]?.word)
     if (kind === 'operator' || word === 'CAST') facts.tokens.add(word === 'CAST' ? '::' : text)
@@ -108,9 +117,13 @@ function addFacts(code: string, facts: CodeFacts): string[] {
     const name = (kind === 'name' ? nameValue(text) : text).toLowerCase().slice(0, NAME_MAX)
     facts.tokens.add(name).add(after === '(' ? `${name}(` : before === '.' ? `.${name}` : name)
     if (before === '.' && tokens[at - 2]?.word === ')') facts.indirect.add(`${name}(`)
+    if (after === '(' && RUNS_SQL.test(name))
+      facts.passesSql ||= tokens.find((one, i) => i > at + 1 && !isConstant(one))?.word !== ')'
     const words = `${before} ${word} ${after}`
     const command = AFTER_COMMAND.test(after) ? begins : ''
     isInBlock ||= word === 'BEGIN'
+    isDeclaring = word === 'DECLARE' || (isDeclaring && word !== 'BEGIN')
+    if (isDeclaring) facts.tokens.add(`declare ${name}`)
     // Outside PL/pgSQL, SELECT INTO creates a table.
     const fillsTable = word === 'INTO' && !isInBlock
     facts.writes ||= fillsTable || WRITE_COMMAND.test(words) || OTHER_WRITE.test(command)

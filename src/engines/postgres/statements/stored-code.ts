@@ -2,14 +2,20 @@
  * Keeps the map of a database's stored code up to date. Reading all code is slow, so the server is
  * usually asked only for a version: a sum that changes with each definition.
  */
+import { RUNS_SQL } from '../read-only/harmless-code.ts'
 import { CodeMap, LOCKS_ROWS, RETURNS_CURSOR, type StoredObject } from './code-map.ts'
 
 /** Objects with a lower OID belong to PostgreSQL itself. */
 const FIRST_USER_OID = 16_384
 const SET_CONFIG_OID = 2078
 const CURRENT_SETTING = ':funcid (?:2077|3294) '
-/** Captures the bytes of a constant first argument, after the four of its header. */
-const SETTING_NAME = `${CURRENT_SETTING}[^{]*(?:[{]CONST [^[}]*[[](?: -?[0-9]+){4} ([-0-9 ]+) ])?`
+/** Captures the bytes of a constant text, after the four of its header. */
+const TEXT = '[{]CONST :consttype 25 [^[}]*[[](?: -?[0-9]+){4} ([-0-9 ]+) ]'
+const SETTING_NAME = `${CURRENT_SETTING}[^{]*(?:${TEXT})?`
+/** Turns the bytes that `TEXT` has captured as `found` into their text. */
+const FOUND_TEXT = `(SELECT convert_from(decode(string_agg(lpad(to_hex(byte::int & 255), 2, '0'), ''
+  ORDER BY place), 'hex'), getdatabaseencoding())
+  FROM unnest(string_to_array(found[1], ' ')) WITH ORDINALITY AS bytes (byte, place))`
 const XID_AGE_OID = 1181
 const NAMES_MAX = 10_000
 /** Patterns in stored trees: CURRENT_TIMESTAMP and its kin, CURRENT_DATE, `'now'::text::date`. */
@@ -59,25 +65,32 @@ const TABLES_VERSION = `pg_catalog.concat_ws('.', ${FULL_VERSION},
 
 /**
  * Returns JSON for `StoredCode.load`. Expressions are read from their stored trees, because the
- * functions that print them would wait for locks on their tables.
+ * functions that print them would wait for locks on their tables. `domains` pairs the name of each
+ * domain whose check calls code with every type that contains the domain.
  */
 export const CODE_QUERY = `SET LOCAL search_path = pg_catalog, pg_temp; SET LOCAL jit = off;
-WITH stored AS (
+WITH RECURSIVE stored AS (
   SELECT oid, proname, prosrc, prokind FROM pg_proc WHERE oid >= ${FIRST_USER_OID} AND (prokind = 'a'
     OR prolang NOT IN (SELECT oid FROM pg_language WHERE lanname IN ('c', 'internal')))
 ), triggers AS (
   SELECT oid FROM pg_proc WHERE oid >= ${FIRST_USER_OID} AND prorettype = 'trigger'::regtype
     AND prolang = (SELECT oid FROM pg_language WHERE lanname = 'plpgsql')
-), domains AS (
-  SELECT oid, typname, typarray FROM pg_type WHERE oid IN (
+), domains (oid, typname) AS (
+  SELECT oid, typname FROM pg_type WHERE oid IN (
     SELECT contypid FROM ${DOMAIN_CHECKS} AND (oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS})
       OR conbin::text LIKE '%:funcid ${SET_CONFIG_OID} %'))
+  UNION SELECT coalesce(reltype, objid), typname FROM domains
+    JOIN pg_depend ON refclassid = 'pg_type'::regclass AND refobjid = domains.oid
+    LEFT JOIN pg_class ON classid = 'pg_class'::regclass AND pg_class.oid = objid
+    WHERE classid = 'pg_type'::regclass OR reltype <> 0
 ), tokens (token, func) AS (
   SELECT CASE WHEN oprname ~ '${IMPLIED_OPERATOR}' THEN '' ELSE oprname::text END, oprcode::oid
     FROM pg_operator WHERE oid >= ${FIRST_USER_OID}
   UNION SELECT CASE castcontext WHEN 'e' THEN '::' ELSE '' END, castfunc FROM pg_cast WHERE oid >= ${FIRST_USER_OID}
   UNION SELECT '.' || proname, oid FROM pg_proc WHERE oid >= ${FIRST_USER_OID} AND pronargs - pronargdefaults <= 1
     AND (SELECT typtype FROM pg_type WHERE oid = proargtypes[0]) IN ('c', 'p')
+  UNION SELECT unnest('{insert,update}'::text[]), refobjid FROM ${USES_OF_FUNCTIONS}
+    AND classid = 'pg_type'::regclass AND objid IN (SELECT oid FROM pg_type WHERE typdefaultbin IS NOT NULL)
 ), trees (kind, relation, tree) AS (
   SELECT CASE ev_type WHEN '1' THEN 'read' ELSE 'write' END, ev_class, ev_action::text
     FROM pg_rewrite WHERE oid >= ${FIRST_USER_OID}
@@ -107,13 +120,15 @@ WITH stored AS (
     WHERE oid IN (SELECT relation FROM trees) GROUP BY relname HAVING bool_and(relkind = 'm')
   UNION ALL SELECT 'behind', token, quote_ident(proname) || '(' FROM tokens JOIN pg_proc ON oid = func
     WHERE provolatile = 'v' OR oid IN (SELECT oid FROM stored)
-  UNION ALL SELECT 'behind', unnest(ARRAY['::', typname::text] || ARRAY(SELECT proname || '(' FROM pg_proc
-    WHERE oid >= ${FIRST_USER_OID} AND (proargtypes::oid[] || proallargtypes || prorettype) && ARRAY[domains.oid, typarray]
+  UNION ALL SELECT DISTINCT 'behind', unnest(ARRAY['::', (SELECT concat(
+      (SELECT 'declare ' FROM pg_class WHERE oid = typrelid AND relkind <> 'c'), typname) FROM pg_type WHERE oid = domains.oid)]
+    || ARRAY(SELECT proname || '(' FROM pg_proc WHERE proname ~ '^jsonb?_populate_record'
+      OR oid >= ${FIRST_USER_OID} AND domains.oid = ANY (proargtypes::oid[] || proallargtypes || prorettype)
   )), quote_ident(typname) FROM domains
   UNION ALL SELECT kind, relname, (
     SELECT string_agg(DISTINCT CASE used[1]
       WHEN 'relid' THEN (SELECT quote_ident(relname) FROM pg_class WHERE oid = used[2]::oid)
-      WHEN ':resulttype' THEN (SELECT quote_ident(typname) FROM domains WHERE oid = used[2]::oid)
+      WHEN ':resulttype' THEN (SELECT string_agg(quote_ident(typname), ' ') FROM domains WHERE oid = used[2]::oid)
       ELSE (SELECT quote_ident(proname) || '(' FROM pg_proc WHERE oid = used[2]::oid AND oid <> ${SET_CONFIG_OID}
         AND (oid >= ${FIRST_USER_OID} OR provolatile <> 'i'))
     END, ' ') FROM regexp_matches(tree, '(funcid|fnoid|relid|:resulttype) ([0-9]+)', 'g') AS used
@@ -128,10 +143,14 @@ WITH stored AS (
     WHERE tree LIKE '%{TABLESAMPLECLAUSE %'
   UNION ALL SELECT kind, relname, 'transaction_read_only' FROM trees JOIN pg_class ON oid = relation
     WHERE tree ~ '${bytesOf('transaction_read_only')}|${bytesOf('in_hot_standby')}'
-  UNION ALL SELECT DISTINCT 'setting', relname, (
-    SELECT string_agg(chr(greatest(byte::int, 1)), '' ORDER BY place)
-      FROM unnest(string_to_array(found[1], ' ')) WITH ORDINALITY AS bytes (byte, place)
-  ) FROM trees JOIN pg_class ON oid = relation, regexp_matches(tree, '${SETTING_NAME}', 'g') AS found
+  UNION ALL SELECT DISTINCT kind, relname, proname || '(' || CASE
+    WHEN tree ~ (':funcid ' || runs.oid || ' [^{]*([{]CONST [^}]*[}] )*[{](?!CONST)') THEN 'computed'
+    ELSE quote_literal(${FOUND_TEXT}) END || ')'
+    FROM trees JOIN pg_class ON oid = relation
+    JOIN pg_proc runs ON runs.oid >= ${FIRST_USER_OID} AND proname ~ '${RUNS_SQL.source}' AND tree LIKE '%:funcid ' || runs.oid || ' %'
+    LEFT JOIN regexp_matches(tree, '${TEXT}', 'g') AS found ON true
+  UNION ALL SELECT DISTINCT 'setting', relname, ${FOUND_TEXT}
+    FROM trees JOIN pg_class ON oid = relation, regexp_matches(tree, '${SETTING_NAME}', 'g') AS found
     WHERE kind = 'read' AND tree ~ '${CURRENT_SETTING}'
   UNION ALL SELECT 'read', relname, pg_get_ruledef(rule.oid)
     FROM pg_rewrite rule JOIN pg_class ON pg_class.oid = ev_class
@@ -163,7 +182,7 @@ WITH stored AS (
     SELECT confrelid FROM pg_constraint WHERE confupdtype IN ('c', 'n', 'd') OR confdeltype IN ('c', 'n', 'd'))
   UNION ALL SELECT 'operator', proname, quote_ident(proname) || '(' FROM stored WHERE oid IN (
     SELECT oprcode::oid FROM pg_operator UNION ALL SELECT castfunc FROM pg_cast)
-  UNION ALL SELECT 'operator', typname, quote_ident(typname) FROM domains
+  UNION ALL SELECT DISTINCT 'operator', typname, quote_ident(typname) FROM domains
 )
 SELECT encode(convert_to(json_build_array(${TABLES_VERSION},
   (SELECT json_agg(json_build_array(kind, name, code)) FROM objects))::text, 'UTF8'), 'hex')`

@@ -16,6 +16,8 @@ const trigger = (table: string, body: string): string =>
    CREATE FUNCTION on_${table}() RETURNS trigger LANGUAGE plpgsql
      AS $$ BEGIN ${body}; RETURN new; END $$;
    CREATE TRIGGER t BEFORE INSERT OR DELETE ON ${table} FOR EACH ROW EXECUTE FUNCTION on_${table}();`
+const pivot = (name: string, sql: string): string =>
+  `CREATE VIEW ${name} AS SELECT * FROM crosstab(${sql}) AS t (a int, b int);`
 const EXTENSIONS = 'dblink citext hstore ltree pgcrypto tablefunc earthdistance "uuid-ossp"'
 const LONG_NAME = 'n'.repeat(70)
 const REMOTE = "dblink_exec('other', 'SELECT 1')"
@@ -75,6 +77,15 @@ CREATE FUNCTION ${LONG_NAME}() RETURNS int LANGUAGE sql AS 'SELECT note(1)';
 ${plpgsql('cuts', `PERFORM ${LONG_NAME}()`)}
 CREATE TABLE days (id int) PARTITION BY LIST (id);
 CREATE UNLOGGED TABLE today PARTITION OF days DEFAULT;
+CREATE DOMAIN derived AS noted; CREATE TYPE pair AS (a int, b derived);
+CREATE TABLE notes (n derived);
+CREATE FUNCTION takes_pairs(pair[]) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION declares() RETURNS int STABLE LANGUAGE plpgsql
+  AS 'DECLARE n notes.n%TYPE := 1; BEGIN RETURN n; END';
+CREATE VIEW paired AS SELECT text '(1,1)'::pair IS NULL AS b;
+${pivot('pivot', "'SELECT 1, 1, id AS größe FROM log', 'SELECT 1'")}
+${pivot('noted_pivot', "'SELECT 1, 1, 1', 'SELECT note(1)'")}
+${pivot('computed_pivot', "'SELECT 1, 1, 1', 'SELECT no' || 'te(1)'")}
 CREATE VIEW coerced AS SELECT 1::noted`
 
 const READS = [
@@ -88,6 +99,8 @@ const READS = [
   'TABLE logarithm',
   'TABLE cached',
   'TABLE mailed',
+  'TABLE notes',
+  'TABLE pivot',
   'SELECT gen_random_uuid()',
   "SELECT i.note, i.id + 1, '###' FROM items i WHERE name LIKE 'a%' ORDER BY name",
   "SELECT * FROM crosstab('SELECT 1, 1, id FROM log') AS t (a int, b int)",
@@ -114,6 +127,14 @@ const WRITES = [
   ['SELECT (id).note FROM items', true],
   ['SELECT id::noted FROM items', true],
   ['SELECT takes(1)', true],
+  ["SELECT takes_pairs('{}')", true],
+  ["SELECT derived '1'", true],
+  ['SELECT declares()', true],
+  [`SELECT json_populate_record(notes, '{"n": 1}') FROM notes`, true],
+  ['TABLE paired', true],
+  ['TABLE noted_pivot', true],
+  ['TABLE computed_pivot', false],
+  ['SELECT * FROM crosstab($1) AS t (a int, b int)', false],
   ["SELECT * FROM crosstab('SELECT 1, 1, note(1)') AS t (a int, b int)", true],
   ['INSERT INTO items (note) VALUES (1) ON CONFLICT DO NOTHING', true],
   ['INSERT INTO logged VALUES (1)', true],
@@ -203,6 +224,14 @@ describe.skipIf(postgresBin === null)('the code that a statement can reach', () 
       CREATE CAST (mood AS int) WITH FUNCTION score AS IMPLICIT`)
     expect(await judge('SELECT m + 1 FROM third')).toMatchObject(write)
     await server.sql('DROP CAST (mood AS int)')
+  })
+
+  it('does not repeat a write that may take a default from a domain that writes', async () => {
+    expect(await judge('INSERT INTO fourth DEFAULT VALUES')).toMatchObject({ mayRepeat: true })
+    await server.sql(`CREATE DOMAIN sent AS text DEFAULT ${REMOTE}`)
+    expect(await judge('INSERT INTO fifth DEFAULT VALUES')).toMatchObject({ mayRepeat: false })
+    expect(await judge('SELECT a::sent FROM fifth')).toEqual(read)
+    await server.sql('DROP DOMAIN sent')
   })
 
   it('does not overrule a caller that has placed the statement as a write', async () => {
