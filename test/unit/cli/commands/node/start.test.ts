@@ -191,8 +191,7 @@ describe('start', () => {
       const node = fakeNode({ stopHangs: true })
       const slow = new FakeProcess({ cwd, node: node.part })
       const stopped = slow.run('start', ...quiet)
-      await node.started
-      await vi.advanceTimersByTimeAsync(0)
+      await vi.waitFor(() => expect(slow.parentMessages).toHaveLength(1), 60_000)
       slow.signal('SIGTERM')
       await vi.advanceTimersByTimeAsync(60_000)
       expect([slow.exits, node.stops]).toEqual([[], ['SIGTERM']])
