@@ -1186,7 +1186,7 @@ components:
         table: { type: [string, 'null'] }
         kind:
           type: string
-          description: Stable, such as `line-too-long`. `more-warnings` counts those left off.
+          description: Stable, such as `schema-change`. `more-warnings` counts those left off.
         message: { type: string }
         nextStep: { type: [string, 'null'], description: Names the setting that settles it. }
         file: { type: [string, 'null'] }

@@ -186,7 +186,7 @@ export const ERRORS = {
     'Correct the statement; the message comes from the engine.',
   ),
   ERR_TABLE_FILE: refused(
-    'A data file of the table is missing, cannot be read as a table, or leaves a doubt in a strict query.',
+    'A data file of the table is missing, cannot be read as a table, or leaves a doubt that can change the answer.',
     'Run rdb db:tables DATABASE TABLE for the file, the line, and the setting that helps.',
   ),
   ERR_ENGINE_CRASHED: refused(

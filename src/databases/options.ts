@@ -17,7 +17,7 @@ import {
 import { didYouMean } from '../base/options/suggestion.ts'
 import { maskPasswords, writeSize } from '../base/options/values.ts'
 import type { TableSettings } from '../engines/file-tables.ts'
-import { tables, unknownTableSettings } from '../engines/files/table-options.ts'
+import { encoding, tables, unknownTableSettings } from '../engines/files/table-options.ts'
 import { isUrl, parseConnectionTarget } from '../engines/postgres/connections/connection-target.ts'
 import { LOAD_OPTIONS, parseLoadOptions } from '../mesh/load/core/options.ts'
 import type { LoadThresholds } from '../mesh/load/core/types.ts'
@@ -68,10 +68,10 @@ export interface DatabaseOptions {
   readonly tables: Readonly<Record<string, TableSettings>>
   /** Null: queries wait until changed files are read. */
   readonly serveStaleMs: number | null
-  /** Whether a doubt about a table fails its queries, unless the table says otherwise. */
+  /** This and the next two are the defaults of the tables' settings with the same names. */
   readonly strict?: boolean
-  /** Reads texts of data files, such as `Sep 28, 2019` or `12 %`, as dates, times and numbers. */
   readonly convertText?: boolean
+  readonly encoding?: string
   /** The database's own thresholds; the node's apply for the others. */
   readonly thresholds: Readonly<Partial<LoadThresholds>>
   /** The database's own limits of slow queries; the node's apply for the others. */
@@ -119,6 +119,7 @@ const settingForms = {
   serveStale: inRange({ unit: 'ms', min: 1000, max: 30 * 86_400_000 }),
   strict: onOff,
   convertText: onOff,
+  encoding,
   tables,
   slowAfter: inRange({ unit: 'ms', min: 1, max: 86_400_000 }),
   slowRows: inRange({ unit: 'count', min: 1, max: 1e12 }),
@@ -127,7 +128,7 @@ const settingForms = {
 export const DATABASE_SETTINGS = Object.keys(settingForms)
 
 const oneLine =
-  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,keep=24h][,archive=s3://bucket/prefix][,archiveKeep=168h][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,transactionReads=session][,writers=all][,within=20ms][,cheapest=true][,serveStale=10m][,strict=true][,convertText=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
+  'name=path[,role=primary|replica][,failover=auto][,sync=1][,withoutFollower=continue|block][,keep=24h][,archive=s3://bucket/prefix][,archiveKeep=168h][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,transactionReads=session][,writers=all][,within=20ms][,cheapest=true][,serveStale=10m][,strict=true][,convertText=false][,encoding=windows-1252][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
 
 const database: Form<DatabaseOptions> = {
   placeholder: 'name=path',
@@ -141,7 +142,14 @@ const database: Form<DatabaseOptions> = {
 
 /** Settings that only a followed database takes, and those that its source decides. */
 const FOLLOWER_SETTINGS: readonly string[] = ['bandwidth']
-const SOURCE_SETTINGS: readonly string[] = ['path', 'role', 'tables', 'strict', 'convertText']
+const SOURCE_SETTINGS: readonly string[] = [
+  'path',
+  'role',
+  'tables',
+  'strict',
+  'convertText',
+  'encoding',
+]
 
 const followLine =
   'name[,bandwidth=10MB][,keep=24h][,threads=2][,memory=1GB], or other settings of --db'
@@ -276,7 +284,8 @@ function readDatabase(
     tables: values.tables ?? {},
     serveStaleMs: serveStale ?? null,
     ...(strict === undefined ? {} : { strict }),
-    ...(values.convertText === true && { convertText: true }),
+    ...(values.convertText !== undefined && { convertText: values.convertText }),
+    ...(values.encoding !== undefined && { encoding: values.encoding }),
     thresholds: thresholdsOf(values),
     slowQueries: {
       ...(slowAfter === undefined ? {} : { afterMs: slowAfter }),
@@ -290,6 +299,7 @@ function readDatabase(
     'serveStale',
     'strict',
     'convertText',
+    'encoding',
     'tables',
   ].filter((key) => key in values)
   const misplaced =

@@ -103,7 +103,7 @@ export function provesDamage(sqlState: string | undefined, sourceFile?: string):
   return sqlState === 'XX001' || sqlState === 'XX002' || sourceFile === 'md.c'
 }
 
-/** The doubts of a strict query and wrong settings of a table have this code too. */
+/** The doubts about a file and wrong settings of a table have this code too. */
 function faultOfTable({ details, message }: MeshError): CopyFault | null {
   const isDoubt = details['kind'] !== undefined
   if (isDoubt || (details['file'] === undefined && !CACHE_FAILURE.test(message))) return null

@@ -5,7 +5,7 @@
  * file, and win over what the content suggests.
  */
 export interface TableSettings {
-  /** A WHATWG label, such as `windows-1250`. */
+  /** A WHATWG label, such as `windows-1250`. Default: `encoding` of the database, or UTF-8. */
   readonly encoding?: string
   /** One character between the cells of a line. */
   readonly delimiter?: string
@@ -27,13 +27,16 @@ export interface TableSettings {
   /** DuckDB types by column name. */
   readonly types?: Readonly<Record<string, string>>
   /**
-   * Whether texts such as `Sep 28, 2019` or `12 %` become dates, times and numbers. Default:
-   * `convertText` of the database.
+   * With false, texts such as `Sep 28, 2019` or `12 %` stay text. With true, codes such as
+   * `2019-Q3` are converted too. Default: `convertText` of the database.
    */
   readonly convertText?: boolean
   /** Kinds of notices that are no doubts for this table, such as `line-too-long`. */
   readonly accept?: readonly string[]
-  /** Whether a doubt about this table fails its queries. Default: `strict` of the database. */
+  /**
+   * Whether assumptions such as a title that is left out fail queries too. Default: `strict` of the
+   * database.
+   */
   readonly strict?: boolean
 }
 
@@ -48,8 +51,8 @@ export interface TableNotice {
   readonly line: number | null
   readonly column: string | null
   /**
-   * True when answers from the table may be wrong: lines are left out, or a reading is assumed.
-   * Queries that it can change get a warning. Absent or false: the notice only informs.
+   * In a report, true if the notice fails the queries that it can change, and otherwise it only
+   * informs. A reader sets it to false for a harmless case of a kind that is usually refused.
    */
   readonly isDoubt?: boolean
 }

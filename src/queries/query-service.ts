@@ -258,7 +258,7 @@ export class QueryService {
     }
     if (mayCommit(placed.request)) context.beginWrite?.()
     const response = await this.#placement.place(placed)
-    // In strict mode, turn data-file warnings into an error, but only for a read. A write has
+    // In strict mode, turn warnings into an error, but only for a read. A write has
     // already taken effect, and a statement of unknown kind was checked by the peer that ran it.
     if (response.warnings !== undefined && ranAs === 'read')
       await refuseDoubts(response, hints, engine)

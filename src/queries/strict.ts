@@ -1,5 +1,5 @@
 /**
- * Implements the hint `strict`, which turns warnings about data files into an error. Every node
+ * Implements the hint `strict`, which turns an engine's warnings into an error. Every node
  * that handles the query checks the result's warnings, so the check also covers results from peers
  * and from the cache.
  */
@@ -10,13 +10,13 @@ import type { QueryResponse } from '../query-protocol/types.ts'
 import type { RouteHints } from '../sql/hints.ts'
 import { SCHEMA_CHANGE } from '../query-protocol/core/schema-warning.ts'
 
-/** Warnings that are not about data files, and so do not fail a `strict` query. */
+/** Warnings that leave no doubt about the rows, and so do not fail a `strict` query. */
 const ACCEPTED_KINDS: readonly string[] = [NOT_REPLICATED.kind, SCHEMA_CHANGE]
 
 type StrictEngine = Pick<QueryEngine, 'isStrict'> | undefined
 
 /**
- * Fails a result that has a data-file warning, if the query or the affected table is strict.
+ * Fails a result that has a warning, if the query or the affected table is strict.
  * @throws MeshError ERR_TABLE_FILE, after the result is released
  */
 export async function refuseDoubts(

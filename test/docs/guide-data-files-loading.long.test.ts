@@ -150,19 +150,24 @@ describe('docs/guides/data-files.md: loading data', () => {
     expect(await rows('FROM cents')).toEqual([])
   })
 
-  it('a doubt is a warning, and with --strict an error', async () => {
+  it('a doubt fails the import, unless it is accepted', async () => {
     await mkdir(at('parts'))
     await writeFile(at('parts/1.csv'), 'n\n1\n')
     await writeFile(at('parts/2.csv.bz2'), 'BZh')
-    const [warned, refused] = await Promise.all([
-      rdb(entry, 'rdb db:import shop parts'),
-      rdb(entry, 'rdb db:import shop parts --table doubtful --strict'),
+    const [accepted, refused] = await Promise.all([
+      rdb(entry, 'rdb db:import shop parts --accept passed-over'),
+      rdb(entry, 'rdb db:import shop parts --table doubtful'),
     ])
-    expect(warned.code).toBe(0)
-    expect(warned.stderr).toMatch(/^warning: .*2\.csv\.bz2/)
-    expect(warned.stderr).toContain('Each setting is a flag of rdb db:import')
-    expect(refused.stderr).toMatch(/^warning: .*nothing was written/s)
+    expect([accepted.code, refused.code]).toEqual([0, 1])
+    expect(refused.stderr).toMatch(/2\.csv\.bz2.*Nothing was written/s)
+    expect(refused.stderr).toContain('Each setting is a flag of rdb db:import')
     expect(await rows("FROM duckdb_tables() WHERE table_name = 'doubtful'")).toEqual([])
+  })
+
+  it('a total is no row, in a new table and when it is appended', async () => {
+    await writeFile(at('sales.csv'), 'region,n\nnorth,120\nTotal,203\nsouth,83\n')
+    for (const flags of ['', ' --append']) await rdb(entry, `rdb db:import shop sales.csv${flags}`)
+    expect(await rows('SELECT sum(n)::INT FROM sales')).toEqual([[406]])
   })
 
   it('an import ends with its notices, also with --strict', async () => {

@@ -1,4 +1,4 @@
-/** Runs the section "Warnings and settings" of docs/guides/data-files.md in an empty folder. */
+/** Runs the section "Doubts and settings" of docs/guides/data-files.md in an empty folder. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,11 +10,9 @@ import { expectOnlyWarnings } from '../support/expected-warnings.ts'
 expectOnlyWarnings()
 
 const page = 'docs/guides/data-files.md'
-const blocks = (await guideBlocks(page)).filter(
-  ({ section }) => section === 'Warnings and settings',
-)
+const blocks = (await guideBlocks(page)).filter(({ section }) => section === 'Doubts and settings')
 
-it(`the commands of ${page} show a warning, and settle it`, async () => {
+it(`the commands of ${page} show a refusal, and settle it`, async () => {
   const folder = await mkdtemp(join(tmpdir(), 'reedbase-data-files-'))
   const shell = await GuideShell.create({
     folder,
@@ -30,13 +28,11 @@ it(`the commands of ${page} show a warning, and settle it`, async () => {
     await shell.run('rdb stop')
     await rm(folder, { recursive: true, force: true })
   })
-  const errors: string[] = []
+  const codes: unknown[] = []
   for (const { script, shown } of blocks) {
     const result = await shell.run(script)
-    expect([script, result.code], result.stderr).toEqual([script, 0])
     expect(missingLines(shown ?? '', result), result.stdout + result.stderr).toEqual([])
-    errors.push(result.stderr)
+    codes.push(result.code)
   }
-  expect(errors.join('')).toContain('warning: orders')
-  expect(errors.at(-1)).not.toContain('warning: orders')
+  expect(codes).toEqual([1, 0, 0])
 })

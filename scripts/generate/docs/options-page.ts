@@ -75,7 +75,7 @@ ${TABLE_SETTINGS_HELP.map(({ key, allowed, help }) => `- ${code(key)} takes ${al
 \`serveStale\` belongs to the database. Queries then get the last whole state of a table, up to that age, while its changed files take longer than
 a second to read; without it they wait.
 
-\`strict: true\` of the database turns the [warnings](guides/data-files.md#warnings-and-settings) about all its tables into errors.
+A [doubt](guides/data-files.md#doubts-and-settings) names the setting that decides it.
 
 ### Tuning of routing
 

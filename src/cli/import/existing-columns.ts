@@ -84,7 +84,8 @@ function takesText(type: string, format: TableFormat): boolean {
 function typeToRead({ type, targetType }: LoadedColumn, settings: TableSettings): string | null {
   const dates = (of: string): number => of.split(/\b(?:DATE|TIME(?! ZONE))/).length
   if (NESTED_TYPE.test(type)) return dates(type) > dates(targetType) ? 'JSON' : null
-  if (type === 'TIME' && targetType === 'INTERVAL') return targetType
+  // `2 days` would be the number 2.
+  if (targetType === 'INTERVAL' && type !== 'VARCHAR' && type !== targetType) return targetType
   const family = typeFamily(targetType)
   // 20240131 is a number, unless the column says otherwise.
   const isDigitDate =
@@ -102,7 +103,7 @@ function typeToRead({ type, targetType }: LoadedColumn, settings: TableSettings)
   return `DECIMAL(38,${38 - Number(precision) + Number(scale)})`
 }
 
-/** A served table may guess or round with a warning, because its files keep the truth. */
+/** A served table may round as its settings say, because its files keep the truth. */
 function refusals({ name, targetType }: LoadedColumn, source: SourceTable): MeshError[] {
   return [...source.doubts, ...source.notices].flatMap(({ kind, column }) => {
     const isGuess = kind === 'ambiguous-dates'

@@ -46,6 +46,7 @@ export async function withByteColumns(
 export async function withHexBytes(
   source: SourceTable,
   existing: readonly TableColumn[],
+  { accept = [] }: TableSettings = {},
 ): Promise<SourceTable> {
   const [columns, doubts] = [[...source.columns], [...source.doubts]]
   let table = source.name
@@ -59,11 +60,11 @@ export async function withHexBytes(
       if (type === 'VARCHAR' && targetType === 'BLOB' && found.value(0, 0) === true) {
         table = `(SELECT * REPLACE (unhex(substr(${cell}, 3)) AS ${cell}) FROM ${table})`
         columns[at] = { name, type: targetType }
-      } else if (found.value(0, 1) === true)
+      } else if (found.value(0, 1) === true && !accept.includes('ambiguous-bytes'))
         doubts.push({
           kind: 'ambiguous-bytes',
-          message: String.raw`Column ${name} has values such as \x00ff, which were read as one byte and then letters.`,
-          nextStep: String.raw`If all digits are bytes, write \x before each pair, or import the file exactly as rdb db:query prints it.`,
+          message: String.raw`Column ${name} has values such as \x00ff, which may be two bytes, or one byte and then letters.`,
+          nextStep: String.raw`If all digits are bytes, write \x before each pair, or import the file exactly as rdb db:query prints it. Otherwise give --accept ambiguous-bytes.`,
           table: null,
           file: null,
           line: null,

@@ -5,7 +5,7 @@
  */
 import type { Client } from '../../client/types.ts'
 import type { TableColumn, TableSettings } from '../../engines/file-tables.ts'
-import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
+import { doubtError, type QueryWarning } from '../../query-protocol/core/warnings.ts'
 import { TIMEOUT_MS_MAX } from '../../query-protocol/wire/messages.ts'
 import type { LoadedColumn } from './exact-casts.ts'
 import { importNotices } from './import-notices.ts'
@@ -20,7 +20,7 @@ export interface ImportOptions {
   readonly settings: TableSettings
   readonly target: Target
   readonly signal: AbortSignal
-  /** Called before anything is written. It may throw to refuse the import. */
+  /** Called before anything is written. A doubt then fails the import. */
   readonly onRead: (source: Pick<RowSource, 'doubts' | 'rows'>) => Promise<void>
   readonly onLoaded: (rows: number) => void
 }
@@ -29,8 +29,9 @@ export interface ImportView extends Pick<Target, 'database' | 'table'> {
   readonly rows: number
   /** The columns that got values, with their types in the table. */
   readonly columns: readonly TableColumn[]
+  /** Always empty, because a doubt fails the import. */
   readonly warnings: readonly QueryWarning[]
-  /** Everything else that was changed, left out or passed over, with the accepted doubts. */
+  /** Everything that was changed, left out or passed over, with the accepted doubts. */
   readonly notices: readonly QueryWarning[]
 }
 
@@ -52,18 +53,20 @@ export async function importFiles(client: Client, options: ImportOptions): Promi
       throw await explainUnread(error, files)
     }))
   try {
-    const warnings = source.doubts
-    await onRead({ doubts: warnings, rows: source.rows })
+    await onRead(source)
+    const [doubt] = source.doubts
+    if (doubt !== undefined)
+      throw doubtError({ ...doubt, message: `${doubt.message} Nothing was written.` }, [])
     // An empty JSON file has no keys, so its reader has made up this column.
     const isEmpty = source.rows === 0 && source.columns.every(({ name }) => name === 'json')
     if (isEmpty && existing.length > 0)
-      return { database, table, rows: 0, columns: [], warnings, notices: [] }
+      return { database, table, rows: 0, columns: [], warnings: [], notices: [] }
     return await atPrimary(async (into) => {
       const loaded = await into.prepare(source.columns)
       const rows = await load(source, into, loaded, options)
       const columns = loaded.map(({ name, targetType }) => ({ name, type: targetType }))
       const notices = importNotices(files, source.notices, loaded, existing, target.mode)
-      return { database, table, rows, columns, warnings, notices }
+      return { database, table, rows, columns, warnings: [], notices }
     })
   } finally {
     await source.stop()

@@ -6,7 +6,7 @@ import type { LoadedColumn } from './exact-casts.ts'
 import type { SourceFiles } from './source-files.ts'
 import type { ImportMode } from './target-table.ts'
 
-const TEXT_KINDS = new Set(['kept-as-text', 'stray-text', 'stored-as-text'])
+const TEXT_KINDS = new Set(['kept-as-text', 'stray-text'])
 /** Kinds of values within the name of a type. */
 const ZONED = /WITH TIME ZONE/
 const LOCAL = /\b(?:DATE|TIME(?:STAMP)?(?:_[MN]?S)?)(?=$|[,)[])/

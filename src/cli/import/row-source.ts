@@ -28,7 +28,7 @@ export async function openDataFileRows(
   const opened = await openForColumns(files, settings, existing, signal)
   const decoding =
     existing.length > 0 || !['text', 'json'].includes(files.table.format)
-      ? withHexBytes(opened, existing)
+      ? withHexBytes(opened, existing, settings)
       : withByteColumns(opened, settings)
   const source = await decoding.catch(async (error: unknown) => {
     await opened.stop()

@@ -6,10 +6,8 @@ import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import { silentLog } from '../../base/log.ts'
 import { grantedMemoryBytes } from '../../base/process/granted.ts'
-import type { TableColumn, TableNotice, TableSettings } from '../../engines/file-tables.ts'
+import type { TableColumn, TableSettings } from '../../engines/file-tables.ts'
 import { openDataFiles } from '../../engines/files/tables/open-data-files.ts'
-import { STRAY_CELLS } from '../../engines/files/columns/column-notices.ts'
-import { TEXT_KINDS } from '../../engines/files/doubts/text-notices.ts'
 import { whereSettingsGo } from '../../engines/files/tables/table-doubts.ts'
 import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
 import { createResultDecoder } from '../../query-protocol/results/decoder.ts'
@@ -67,6 +65,7 @@ export async function openSourceTable(
         path: root,
         realPath: root,
         listing: { tables: () => listed, passedOver: [] },
+        refusesDoubts: false,
       },
     )
     closers.add('engine', async () => {
@@ -76,15 +75,8 @@ export async function openSourceTable(
     // One snapshot gives the columns and the rows, even if the files change meanwhile.
     const snapshot = await engine.begin({ access: 'read', signal })
     closers.add('snapshot', () => snapshot.rollback())
-    let doubts: readonly QueryWarning[] = []
     async function* query(sql: string): AsyncGenerator<ResultBatch, void, void> {
-      const {
-        format,
-        header,
-        batches,
-        warnings = [],
-      } = await snapshot.execute({ sql, parameters: [], signal })
-      doubts = warnings.map(withFlags)
+      const { format, header, batches } = await snapshot.execute({ sql, parameters: [], signal })
       const decoder = createResultDecoder(format, header)
       for await (const { bytes } of batches) yield decoder.decode(bytes)
     }
@@ -99,23 +91,12 @@ export async function openSourceTable(
     const found = (await engine.tables()).flatMap(({ notices }) => notices)
     const reported = (areDoubts: boolean): QueryWarning[] =>
       found
-        .filter((notice) => isDoubtOfImport(notice) === areDoubts)
+        .filter((notice) => (notice.isDoubt === true) === areDoubts)
         .map(({ kind, message, nextStep, file, line, column }) =>
           withFlags({ table: table.table, kind, message, nextStep, file, line, column }),
         )
-    // A query leaves further warnings to `rdb db:tables`, which knows nothing of an import.
-    const all = reported(true)
-    if (all.length >= doubts.length) doubts = all
-    return { name, columns, rows, doubts, notices: reported(false), query }
+    return { name, columns, rows, doubts: reported(true), notices: reported(false), query }
   })
-}
-
-/**
- * Whether an import warns of a notice. It sorts nothing, so text such as `99 min` needs no warning.
- * Words among numbers do, and so does a line of units or a second header, which has no column.
- */
-function isDoubtOfImport({ isDoubt = false, kind, message, column }: TableNotice): boolean {
-  return isDoubt && (!TEXT_KINDS.includes(kind) || column === null || message.includes(STRAY_CELLS))
 }
 
 /** An import reads no configuration file. */

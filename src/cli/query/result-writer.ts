@@ -41,7 +41,7 @@ const writeArrow: ResultWriter = async (result, output) => {
 }
 
 export function strictOption(): Option {
-  return new Option('--strict', 'fail instead of warning if a data file leaves a doubt')
+  return new Option('--strict', 'fail if the engine warns that the rows may be wrong')
 }
 
 export function jsonOption(): Option {

@@ -6,7 +6,7 @@ import type { TextOutput } from '../context.ts'
 export function warningsText(
   warnings: readonly QueryWarning[],
   { style }: Pick<TextOutput, 'style'>,
-  label: 'warning:' | 'notice:' = 'warning:',
+  label: 'warning:' | 'notice:' | 'doubt:' = 'warning:',
 ): string {
   return warnings
     .map(describeWarning)

@@ -24,7 +24,6 @@ import { ReplicatedEngine } from '../replication/replicated-engine.ts'
 import { LocalCopy } from './local-copy.ts'
 import { openInTime, START_OPEN_TIMEOUT_MS } from './opening.ts'
 import { ALL_TABLES } from '../../engines/files/table-options.ts'
-import { strictTables } from './strict-tables.ts'
 import { EngineUses } from './uses.ts'
 
 /** An engine's default share of the cgroup's or host's memory. The application needs the rest. */
@@ -146,10 +145,9 @@ async function openDatabase(
     clock,
     log,
   }
-  const tables = {
-    ...(database.convertText === true && { [ALL_TABLES]: { convertText: true } }),
-    ...database.tables,
-  }
+  const { convertText, encoding } = database
+  const all = { ...(convertText !== undefined && { convertText }), ...(encoding && { encoding }) }
+  const tables = { ...(Object.keys(all).length > 0 && { [ALL_TABLES]: all }), ...database.tables }
   const replica = await Replica.open(
     { path, role, tables, strict, follow, takeover, archive, keep },
     replicaDeps,
@@ -176,7 +174,7 @@ function specOf(
     tempDir: join(dataDir, 'spill'),
     cacheDir: join(dataDir, 'table-cache'),
     cacheBytesMax: options.tableCacheBytes,
-    tables,
+    tables: strict ? { ...tables, [ALL_TABLES]: { ...tables[ALL_TABLES], strict } } : tables,
     serveStaleMs,
     isFollowed,
     concurrentQueriesMax: options.inFlightMax,
@@ -187,7 +185,6 @@ function specOf(
     database: name,
     role,
     isReadOnly: kind !== 'duckdb',
-    isStrict: strictTables(strict, tables),
     bytes,
     options: () => ({
       ...database,

@@ -39,10 +39,6 @@ export class ReplicatedEngine implements QueryEngine {
     return this.replica.engine?.isReadOnly ?? false
   }
 
-  get isStrict(): QueryEngine['isStrict'] {
-    return this.replica.engine?.isStrict
-  }
-
   get failover(): FailoverServer | undefined {
     return this.replica.positions ?? undefined
   }

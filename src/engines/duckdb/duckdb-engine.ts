@@ -33,7 +33,7 @@ import { RunFailures } from './connections/run-failures.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
 import { kindOfWrite } from './file/schema-changes.ts'
-import { resultOf, withSchemaWarnings, withWarnings } from './results/engine-result.ts'
+import { resultOf, withSchemaWarnings } from './results/engine-result.ts'
 import { withShownComments } from './schema/shown-comments.ts'
 import { ResultEncoder } from './results/result-encoder.ts'
 import { isReadOnlyViolation, readFailure } from './sql-error.ts'
@@ -54,12 +54,11 @@ import {
 } from './statements/open-statement.ts'
 import { noteWrite } from './statements/quick-insert.ts'
 import { ANY } from './statements/table-uses.ts'
-import { JudgedTable } from '../files/doubts/judged-table.ts'
-import { TextDoubts, type TextNotices } from '../files/doubts/text-doubts.ts'
 import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
 import { isolationLevelOf, readMarks, SERIALIZABLE_MARK } from '../../sql/isolation-marks.ts'
 import { isStaleMark, SCHEMA_VERSION_QUERY } from '../../sql/column-marks.ts'
+import type { TableReferences } from './statements/table-references.ts'
 import { NAMES_QUERY } from '../../sql/stored-names.ts'
 import { asksForRecord } from '../../sql/table-record.ts'
 
@@ -99,7 +98,6 @@ export class Engine implements DuckDbEngine {
   readonly #tables: LiveTables | null
   readonly #instance: duckdb.Database
   readonly #classifier: StatementClassifier
-  readonly #textDoubts: TextDoubts
   readonly #failures: RunFailures
   readonly #pool: ConnectionPool
   /** A separate pool, so that long transactions do not keep queries waiting. */
@@ -130,7 +128,6 @@ export class Engine implements DuckDbEngine {
     this.#tables = tables
     this.#instance = instance
     this.#classifier = classifier
-    this.#textDoubts = new TextDoubts(classifier)
     this.#pool = new ConnectionPool(instance, {
       connectionsMax: options.concurrentQueriesMax,
       waitingMax: options.waitingQueriesMax ?? options.concurrentQueriesMax * 4,
@@ -145,7 +142,6 @@ export class Engine implements DuckDbEngine {
     this.#failures = new RunFailures({
       engine: this,
       tables,
-      parser: classifier,
       log: options.log,
       newRun: async (request, signal) =>
         this.#runOn(await this.#pool.acquire(signal), request, signal),
@@ -244,21 +240,10 @@ export class Engine implements DuckDbEngine {
     const isLookup = asksForRecord(asked.sql) || asked.sql === NAMES_QUERY
     if (this.#tables === null || references === null || isLookup)
       return await this.#execute(request, execution)
-    const held = await this.#tables.hold(references, signal)
+    const held = await this.#tables.hold(outlined(references, isDescription), signal)
     return await this.#execute(request, { ...execution, held, onBegun: held.release }).finally(
       held.release,
     )
-  }
-
-  /** Finds the doubts about the text that a query of data files uses. */
-  #judgeText(
-    run: Pick<QueryRun, 'call'>,
-    request: InspectedRequest,
-    held: HeldTables,
-  ): Promise<TextNotices> {
-    const states = held.states(request.inspection.references?.read ?? [])
-    const tables = states.map((state) => new JudgedTable(state, (work) => run.call(work)))
-    return this.#textDoubts.find(request, tables)
   }
 
   async #execute(request: InspectedRequest, execution: Execution): Promise<EngineResult> {
@@ -295,7 +280,6 @@ export class Engine implements DuckDbEngine {
       if (!isProven) await this.#checkViews(run, request, schema)
       if (request.sql === SCHEMA_VERSION_QUERY)
         request = await this.#withVersions(request, identity)
-      const ofText = held && (await this.#judgeText(run, request, held))
       // Only a read that comes again is worth listing the tables, which a migration keeps changing.
       const options = { isWhole, schema: isProven ? schema : null, onBegun }
       let encoder: ResultEncoder
@@ -316,8 +300,9 @@ export class Engine implements DuckDbEngine {
       if (writer !== null && mayBeQuick && start.complete) await noteWrite(outline, writer, run)
       if (writer !== null) await run.commit(this.writers, writer)
       held?.release()
-      const result = withSchemaWarnings(respond([start, encoder]), warnings)
-      return withWarnings(result, request.inspection, held, ofText)
+      // A table may have got a new state just before the snapshot was taken.
+      if (references !== null) held?.check(references)
+      return withSchemaWarnings(respond([start, encoder]), warnings)
     } catch (error) {
       throw await fail(error)
     } finally {
@@ -458,7 +443,7 @@ export class Engine implements DuckDbEngine {
   ): Promise<EngineResult> {
     const { inspection } = request
     const { access, references } = inspection
-    if (references !== null) tables?.check(references)
+    if (references !== null) tables?.check(outlined(references, inspection.isDescription))
     if (access === 'write' && writer === null) throw readOnlyTransactionError({ started: 'no' })
     const fail = (error: unknown): Promise<MeshError> => {
       if (!isStaleMark(error)) statement.fail()
@@ -473,8 +458,6 @@ export class Engine implements DuckDbEngine {
       await this.#checkMarks(statement, request, schema, access)
       if (inspection.isDescription === true) return await this.#describe(statement, request)
       await this.#checkViews(statement, request, schema)
-      const held = tables?.held
-      const ofText = held && (await this.#judgeText(statement, request, held))
       let encoder: ResultEncoder
       let warnings = NO_WARNINGS
       if (writer === null) {
@@ -484,8 +467,7 @@ export class Engine implements DuckDbEngine {
       const start = await encoder.start()
       if (start.complete) await statement.end()
       else statement.markStreaming()
-      const result = withSchemaWarnings(resultOf(statement, start, encoder, fail), warnings)
-      return withWarnings(result, inspection, held, ofText)
+      return withSchemaWarnings(resultOf(statement, start, encoder, fail), warnings)
     } catch (error) {
       throw await fail(error)
     }
@@ -557,6 +539,11 @@ export class Engine implements DuckDbEngine {
     const { database } = this
     this.#log[this.#isFollowed ? 'debug' : 'info']({ database }, `Database ${database} is closed.`)
   }
+}
+
+/** The description of a statement shows no rows, so no doubt can change it. */
+function outlined(references: TableReferences, isDescription = false): TableReferences {
+  return isDescription ? { ...references, isOutline: true } : references
 }
 
 /** Turns `SET TRANSACTION` into a query without rows. A snapshot meets each level but one. */

@@ -10,7 +10,7 @@ import { createDecoder } from '../../base/files/text-encoding.ts'
 
 type Mapping = Readonly<Record<string, unknown>>
 
-const encoding: Form<string> = {
+export const encoding: Form<string> = {
   placeholder: 'name',
   allowed: 'the name of an encoding, such as windows-1250 or utf-16le',
   read: (value) => {
@@ -69,7 +69,7 @@ const tableForms = {
 } satisfies { readonly [Key in keyof TableSettings]-?: Form<NonNullable<TableSettings[Key]>> }
 
 /**
- * The entry among the settings of tables that holds `convertText` of the database. There it reaches
+ * The entry among the settings of tables that holds those of the database. There they reach
  * engines, followers and backups with the other settings that decide how files are read.
  */
 export const ALL_TABLES = '*'
@@ -77,7 +77,8 @@ export const ALL_TABLES = '*'
 const TABLE_SETTINGS = Object.keys(tableForms)
 
 const help: Readonly<Record<keyof TableSettings, string>> = {
-  encoding: 'Encoding of text files. Set it when letters beyond ASCII come out wrong.',
+  encoding:
+    'Encoding of text files without a byte order mark. Default: `encoding` of the database, or UTF-8.',
   delimiter: 'Character between the cells of a line.',
   quote: 'Character that encloses cells. With none, quotes are part of the values.',
   escape: "Whether backslashes escape quotes or, between tabs, are as in PostgreSQL's COPY.",
@@ -90,9 +91,10 @@ const help: Readonly<Record<keyof TableSettings, string>> = {
   rowNames: 'Whether a header that is one cell short lacks the name of the first column, as in R.',
   types: 'DuckDB types of columns by name. The other columns find theirs from the files.',
   convertText:
-    'Whether texts such as `Sep 28, 2019` or `12 %` become dates, times and numbers. Default: `convertText` of the database.',
-  accept: 'Doubts that you have checked. They stay in `rdb db:tables`, and queries do not warn.',
-  strict: 'Whether a doubt fails the queries of the table. Default: `strict` of the database.',
+    'With false, texts such as `Sep 28, 2019` or `12 %` stay text. With true, codes such as `2019-Q3` are converted too. Default: `convertText` of the database.',
+  accept: 'Kinds of doubts that you have checked. They stay in `rdb db:tables`, and fail no query.',
+  strict:
+    'Whether assumptions such as a title that is left out fail queries too. Default: `strict` of the database.',
 }
 
 /** The rows of the table settings in docs/OPTIONS.md. */

@@ -26,6 +26,8 @@ export interface ReadContext {
   readonly target: string
   readonly settings: TableSettings
   readonly signal: AbortSignal
+  /** Whether a program keeps the file open as its log, so that its last line may be incomplete. */
+  readonly isLog?: (path: string) => boolean
   /** Reports progress as a fraction from 0 to 1. */
   readonly onProgress: (share: number) => void
 }
@@ -42,8 +44,18 @@ export interface ReadTable {
   readonly resume: string | null
   /** JSON that lets an `UpdateFiles` keep the rows of unchanged files. */
   readonly parts?: string
+  /** JSON with what the cells of the text columns have shown, for the rows that are added later. */
+  readonly conversion?: string
   /** Size of the data files, where the given files only list them. */
   readonly dataBytes?: number
+}
+
+export interface Reader {
+  readonly read: ReadFiles
+  /** Null for formats that can only be read again in full. */
+  readonly append: AppendFile | null
+  /** Absent for formats that read all files again when one changes. */
+  readonly update?: UpdateFiles
 }
 
 /** @throws MeshError ERR_TABLE_FILE with the file, and where known the line and the column */

@@ -107,7 +107,6 @@ export class RemoteEngine implements QueryEngine {
   readonly database: string
   readonly role: DatabaseRole
   readonly isReadOnly: boolean
-  readonly isStrict: QueryEngine['isStrict']
   /** The name of the database in its process. */
   readonly #key: string
   readonly #spec: DatabaseSpec
@@ -133,13 +132,12 @@ export class RemoteEngine implements QueryEngine {
   #isClosed = false
 
   constructor(
-    spec: DatabaseSpec & Pick<QueryEngine, 'role' | 'isStrict'> & { readonly isReadOnly: boolean },
+    spec: DatabaseSpec & Pick<QueryEngine, 'role'> & { readonly isReadOnly: boolean },
     deps: RemoteEngineDeps,
   ) {
     this.database = spec.database
     this.role = spec.role
     this.isReadOnly = spec.isReadOnly
-    this.isStrict = spec.isStrict
     const { generation = 0 } = deps
     const keyOf = (count: number): string =>
       count <= 0 ? spec.database : `${spec.database}#${count}`

@@ -6,7 +6,7 @@ import { writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { yaml } from '../../base/files/yaml.ts'
 import { readStartFile, writeStartFile } from '../restarts/start-file.ts'
 import type { Manifest } from './archive.ts'
-import { decodeStoredSettings } from '../../base/files/text-encoding.ts'
+import { decodeStoredSettings } from '../config/retired/wide-text.ts'
 
 /** Changes the configuration file and `start.json` in `staging`, whose files go to `dataDir`. */
 export async function movePaths(

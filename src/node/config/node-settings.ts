@@ -76,10 +76,15 @@ export interface DatabaseSettings {
    * read. Without this option, queries wait.
    */
   readonly serveStale?: Duration
-  /** Fails the queries of a table whose data files leave a doubt, instead of warning. */
+  /** Whether assumptions about data files, such as a title that is left out, fail queries too. */
   readonly strict?: boolean
-  /** Reads texts of data files, such as `Sep 28, 2019` or `12 %`, as dates, times and numbers. */
+  /**
+   * With false, texts of data files such as `Sep 28, 2019` or `12 %` stay text. With true, codes
+   * such as `2019-Q3` are converted too.
+   */
   readonly convertText?: boolean
+  /** Encoding of text files without a byte order mark, such as `windows-1252`. Default: UTF-8. */
+  readonly encoding?: string
   /** Duration from which a query counts as slow. */
   readonly slowAfter?: Duration
   readonly slowRows?: number
@@ -96,7 +101,15 @@ export interface DatabaseSettings {
 /** A DuckDB file or data files of another node, of which this node keeps an equal copy. */
 export interface FollowedDatabaseSettings extends Omit<
   DatabaseSettings,
-  'path' | 'role' | 'tables' | 'strict' | 'convertText' | 'failover' | 'sync' | 'withoutFollower'
+  | 'path'
+  | 'role'
+  | 'tables'
+  | 'strict'
+  | 'convertText'
+  | 'encoding'
+  | 'failover'
+  | 'sync'
+  | 'withoutFollower'
 > {
   readonly follow: true
   /** Limit for fetching, in bytes a second, such as `10MB`. */

@@ -349,6 +349,7 @@ export function entryOf({
   serveStaleMs,
   strict,
   convertText,
+  encoding,
   slowQueries,
   thresholds,
 }: Omit<DatabaseOptions, 'strategy' | 'name'> & Pick<Overrides, 'strategy'>): DatabaseEntry {
@@ -368,7 +369,8 @@ export function entryOf({
     cheapest: price?.cheapest === true ? 'true' : null,
     serveStale: serveStaleMs === null ? null : writeDuration(serveStaleMs),
     strict: strict === true ? 'true' : null,
-    convertText: convertText === true ? 'true' : null,
+    convertText: convertText?.toString(),
+    encoding,
     slowAfter: slowQueries.afterMs === undefined ? null : writeDuration(slowQueries.afterMs),
     slowRows: slowQueries.rows,
     cpuThreshold: thresholds.cpuPercent,

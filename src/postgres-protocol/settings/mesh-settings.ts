@@ -31,7 +31,7 @@ const ROWS: ReadonlyArray<readonly [string, string, Parameter['form'], string]> 
   ['node', '', fixed, 'Name of the node that this session is connected to.'],
   ['position', '', fixed, 'Stands for the writes that this session has committed.'],
   ['route', '', route, 'Route hints of the session, as zone=eu-west.'],
-  ['strict', 'off', flag, 'Fails a query instead of warning if a data file leaves a doubt.'],
+  ['strict', 'off', flag, 'Fails a query if its engine warns that the rows may be wrong.'],
   ['within', '', duration, 'How much further than the nearest copy a cheaper one may be, as 20ms.'],
 ]
 

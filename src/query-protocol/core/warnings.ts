@@ -127,16 +127,16 @@ export function describeWarning({ table, file, message, nextStep }: QueryWarning
   }
 }
 
-/** The error of a strict query. `others`: the further warnings that `strict` refuses. */
+/** The error of a query that a doubt fails. `others`: the further doubts that fail it. */
 export function doubtError(first: QueryWarning, others: readonly QueryWarning[]): MeshError {
-  const { message, nextStep } = describeWarning(first)
+  const { message, nextStep } = describeWarning(shortened(first))
   const count = others.reduce((sum, warning) => sum + (warning.count ?? 1), 0)
   const more = count === 0 ? '' : ` (and ${count} more)`
   const { table, kind, file, line, column } = first
   const place = Object.entries({ table, kind, file, line, column }).flatMap(([key, value]) =>
     value === null ? [] : [[key, value] as const],
   )
-  return new MeshError('ERR_TABLE_FILE', `strict refuses a doubt: ${message}${more}`, {
+  return new MeshError('ERR_TABLE_FILE', `${message}${more}`, {
     nextStep: nextStep ?? 'Correct the data, or run the query without strict.',
     details: Object.fromEntries(place),
   })

@@ -31,6 +31,8 @@ export async function loadEachWay(
   const judge = async (way: Load['way'], loaded: Loaded, mayRefuse: boolean): Promise<Load> => {
     const isRefused = typeof loaded === 'string'
     if (isRefused && !mayRefuse) return { way, fault: loaded, isRefused }
+    // A refused import makes no table, so this fails if it has.
+    if (isRefused && way === 'import') await node.run(create.replace(' OR REPLACE', ''))
     const rows = await node.run(`SELECT CAST(COLUMNS(*) AS VARCHAR) FROM ${table}`)
     if (isRefused) return { way, fault: rows.length > 0 ? 'a refusal left rows' : null, isRefused }
     const fault =
@@ -38,12 +40,13 @@ export async function loadEachWay(
       (way === 'import' ? differingNotices(served, loaded.notices) : null)
     return { way, fault, isRefused }
   }
-  const loads = [await judge('import', await imported(node, path, table), false)]
+  const hasDoubts = served.some(({ isDoubt }) => isDoubt === true)
+  const loads = [await judge('import', await imported(node, path, table), hasDoubts)]
   await node.run(create)
-  const hasOddLines = served.some(({ isDoubt, column }) => isDoubt === true && column === null)
-  loads.push(
-    await judge('append', await imported(node, path, table), damage !== null || hasOddLines),
-  )
+  // A last line of nulls may be a spreadsheet's empty row.
+  const endsEmpty = written.rows.at(-1)?.join('') === ''
+  const mayRefuse = damage !== null || hasDoubts || endsEmpty
+  loads.push(await judge('append', await imported(node, path, table), mayRefuse))
   if (copyOptions !== null) {
     await node.run(create)
     const forced = names.map(sqlIdentifier).join(', ')
@@ -69,8 +72,7 @@ function columnType({ kinds, rows }: WrittenFile, index: number): string {
 
 async function imported(node: LoadingNode, path: string, table: string): Promise<Loaded> {
   try {
-    const { columns, warnings, notices } = await node.import(path, table)
-    return { columns, notices: [...warnings.map((one) => ({ ...one, isDoubt: true })), ...notices] }
+    return await node.import(path, table)
   } catch (error) {
     if (error instanceof MeshError && error.code === 'ERR_TABLE_FILE') return error.message
     throw error

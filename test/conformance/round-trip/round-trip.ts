@@ -6,7 +6,8 @@ import { promisify } from 'node:util'
 import { MeshError } from '../../../src/base/errors.ts'
 import type { DuckDbEngine } from '../../../src/engines/duckdb/duckdb-options.ts'
 import { createResultDecoder } from '../../../src/query-protocol/results/decoder.ts'
-import { openEngine } from '../../integration/engines/duckdb/fixtures.ts'
+import { openDataFiles } from '../../../src/engines/files/tables/open-data-files.ts'
+import { engineOptions } from '../../integration/engines/duckdb/fixtures.ts'
 import type { LoadingNode } from '../../support/processes/loading-node.ts'
 import { type Load, loadEachWay } from './loaded-ways.ts'
 import { type ReadFile, silentDifference, type WrittenFile } from './verdict.ts'
@@ -47,7 +48,9 @@ export async function roundTrip(
     ['-B', script, folder, ...[firstSeed, count, postgresPort].map(String)],
     { maxBuffer: 2 ** 29 },
   )
-  const engine = await openEngine(folder)
+  // The rows of a refused table show whether the refusal was needed.
+  const served = { kind: 'folder', path: folder, realPath: folder, refusesDoubts: false } as const
+  const { engine, cache } = await openDataFiles(engineOptions(folder), served)
   try {
     const files = stdout
       .trimEnd()
@@ -84,11 +87,12 @@ export async function roundTrip(
       .toArray()) as Outcome[]
   } finally {
     await engine.close()
+    cache.release()
   }
 }
 
 async function readRows(
-  engine: DuckDbEngine,
+  engine: Pick<DuckDbEngine, 'execute'>,
   table: string,
 ): Promise<ReadFile['rows'] | MeshError> {
   try {

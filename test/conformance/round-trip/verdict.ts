@@ -29,7 +29,11 @@ export interface ReadFile {
 export function silentDifference(written: WrittenFile, read: ReadFile): string | null {
   const { names, kinds, damage } = written
   const doubts = read.notices.filter(({ isDoubt }) => isDoubt === true)
-  const isNamed = damage !== null && doubts.some(({ line }) => line === damage.line)
+  const isNamed =
+    damage !== null &&
+    read.notices
+      .filter(({ kind, isDoubt }) => isDoubt === true || kind === 'line-too-short')
+      .some(({ line }) => line === damage.line)
   // A doubt about the whole file, such as its delimiter, or about its first line, the header.
   if (doubts.some(({ line, column }) => column === null && (line ?? 1) === 1)) return null
   const found = read.columns.map(({ name }) => name)
@@ -50,9 +54,11 @@ export function silentDifference(written: WrittenFile, read: ReadFile): string |
     readRows.splice(damage.row, Number(readRows.length === rows.length))
     rows.splice(damage.row, 1)
   }
-  // A last line without values may be a row of nulls or nothing. A notice must name it.
-  const isLastNamed = read.notices.some(({ kind }) => kind === 'line-below-table')
-  while (isLastNamed && rows.length > readRows.length && rows.at(-1)?.join('') === '') rows.pop()
+  // A line without values may be a row of nulls or nothing. A notice must name it.
+  const isEmptyNamed = read.notices.some(({ kind }) => kind === 'line-below-table')
+  const lastEmpty = (): number => rows.findLastIndex((row) => row.join('') === '')
+  while (isEmptyNamed && rows.length > readRows.length && lastEmpty() !== -1)
+    rows.splice(lastEmpty(), 1)
   if (rows.length !== readRows.length) return `${rows.length} rows came back as ${readRows.length}`
   for (const index of compared) {
     const kind = kinds[index] as Kind

@@ -2,6 +2,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { MeshError } from '../../../src/base/errors.ts'
 import { sqlIdentifier } from '../../../src/sql/quoting.ts'
 import { type LoadingNode, startLoadingNode } from '../../support/processes/loading-node.ts'
 
@@ -16,9 +17,17 @@ const TEXTS = String.raw`'', NULL, 'NULL', 'NA', '\N', ' a ', ' ', e'a\nb', e'\r
 const BYTES = String.raw`'\x00\xFF\x10'::BLOB`
 const values = (list: string, type = ''): string => `SELECT unnest([${list}])${type} AS v`
 
-async function importKinds(path: string): Promise<string[]> {
-  const { warnings, notices } = await node.import(path, 'back')
-  return [...warnings, ...notices].map(({ kind }) => kind)
+/** Returns the kinds of the notices. A doubt is accepted for a second try, and gets a `!`. */
+async function importKinds(path: string, accept: string[] = []): Promise<string[]> {
+  try {
+    const { notices } = await node.import(path, 'back', { accept })
+    const others = notices.map(({ kind }) => kind).filter((kind) => !accept.includes(kind))
+    return [...accept.map((kind) => `${kind}!`), ...others]
+  } catch (error) {
+    const kind = (error as MeshError).details['kind']
+    if (typeof kind !== 'string' || accept.includes(kind)) throw error
+    return await importKinds(path, [...accept, kind])
+  }
 }
 
 describe.each(['csv', 'jsonl'])('rows printed as %s', (ending) => {
@@ -85,8 +94,8 @@ describe.each(['csv', 'jsonl'])('rows printed as %s', (ending) => {
   })
 
   it.each([
-    [`SELECT union_value(b := 1)::UNION(a INT, b INT) AS v`, 'lost-types'],
-    [`SELECT DATE '2024-01-02'::VARIANT AS v`, 'lost-types'],
+    [`SELECT union_value(b := 1)::UNION(a INT, b INT) AS v`, 'lost-types!'],
+    [`SELECT DATE '2024-01-02'::VARIANT AS v`, 'lost-types!'],
     [`SELECT 1 AS id, union_value(b := NULL::INT)::UNION(a TEXT, b INT) AS v`, 'converted'],
     [`SELECT MAP {2: 'b', 1: 'a'} AS v`, 'converted'],
   ])('get a remark if the file cannot hold them: %s', async (select, kind) => {
@@ -98,23 +107,23 @@ describe('a file that may be from another program', () => {
   it.each([
     ['t.csv', 'id,v\r\n1,\\x00ff10\r\n', 'BLOB', String.raw`\x00\xFF\x10`, []],
     ['t.csv', 'id,v\n1,\\x00\\xFFab\n2,abc\n', 'BLOB', String.raw`\x00\xFFab|abc`, []],
-    ['t.csv', 'id,v\n1,\\x0012\n2,abc\n', 'BLOB', String.raw`\x0012|abc`, ['ambiguous-bytes']],
+    ['t.csv', 'id,v\n1,\\x0012\n2,abc\n', 'BLOB', String.raw`\x0012|abc`, ['ambiguous-bytes!']],
     [
       't.jsonl',
       '{"id": 1, "v": ["\\\\x0012"]}\n',
       'BLOB[]',
       String.raw`['\\x0012']`,
-      ['ambiguous-bytes'],
+      ['ambiguous-bytes!'],
     ],
     ['t.csv', '"id","v"\n"1",""\n', 'TEXT', 'null', []],
     ['t.csv', "id,v\n1,'=1+1\n", 'TEXT', "'=1+1", ['escaped-formulas']],
-    ['t.csv', 'id,v\n1,a\0b\n', 'TEXT', 'a\0b', ['zero-byte']],
+    ['t.csv', 'id,v\n1,a\0b\n', 'TEXT', 'a\0b', ['zero-byte!']],
     ['t.csv', 'v\n1\n\n', 'INT', '1', ['line-below-table', 'default-values']],
     ['t.csv', 'v\n\n1\n\n', 'INT', 'null|1|null', ['default-values']],
     ['t.csv', 'v\na\n""\n', 'TEXT', 'a|null', ['converted', 'default-values']],
     ['t.csv', 'id,v\n1,1\n,\n,\n', 'INT', '1', ['line-below-table']],
-    ['t.csv', 'id,v\n1,1\n,\n', 'INT', '1|null', ['empty-last-line']],
-    ['t.csv', 'v,id\na,1\nb,2\nTotal,3\n', 'TEXT', 'a|b|Total', ['total-row']],
+    ['t.csv', 'id,v\n1,1\n,\n', 'INT', '1|null', ['empty-last-line!']],
+    ['t.csv', 'v,id\na,1\nb,2\nTotal,3\n', 'TEXT', 'a|b', ['total-row']],
     ['t.jsonl', '{"id":1,"v":"7"}\n', 'JSON', '7', ['converted']],
   ])('%s with %j as %s gives %s', async (name, text, type, stored, kinds) => {
     await writeFile(join(node.folder, name), text)

@@ -44,23 +44,22 @@ async function append([ending, cells, type, , settings]: Case): Promise<string> 
   return [await stored(), ...[...warnings, ...notices].map(({ kind }) => kind)].join('; ')
 }
 
-it('doubts words among numbers, but not a whole column of quantities', async () => {
-  const doubts = async (table: string, cells: string[]) => {
-    const path = join(node.folder, `${table}.csv`)
-    await writeFile(path, WRITERS.csv(cells))
-    return (await node.import(path, table)).warnings.map(({ kind }) => kind)
-  }
-  expect(await doubts('films', ['99 min', '142 min', '8 min'])).toEqual([])
-  expect(await doubts('counts', ['99', '142', '8', 'oops'])).toEqual(['stray-text'])
+it('stores quantities as numbers', async () => {
+  const path = join(node.folder, 'films.csv')
+  await writeFile(path, WRITERS.csv(['99 min', '142 min', '8 min']))
+  await node.import(path, 'films')
+  expect(await node.run('SELECT max(v)::VARCHAR FROM films')).toEqual([['142']])
 })
 
-it('doubts a row that may be no data', async () => {
-  const path = join(node.folder, 'scales.csv')
-  await writeFile(path, 'weight,length\nkg,cm\n12,30\n7,41\n19,8\n4,55\n')
-  const { warnings } = await node.import(path, 'scales')
-  expect(warnings.map(({ message }) => message)).toContainEqual(
-    expect.stringContaining('It may be a line of units'),
-  )
+it.each([
+  ['id,v\n1,99\n2,142\n3,oops\n', 'stray-text'],
+  ['weight,length\nkg,cm\n12,30\n7,41\n19,8\n4,55\n', 'line-of-units'],
+  ['id,name,n\n1,Ann,10\n2,Berg, Bo,20\n3,Cy,30\n', 'line-too-long'],
+])('stores nothing of %j', async (text, kind) => {
+  const path = join(node.folder, 'odd.csv')
+  await writeFile(path, text)
+  await expect(node.import(path, 'odd')).rejects.toMatchObject({ details: { kind } })
+  expect(await node.run("FROM duckdb_tables() WHERE table_name = 'odd'")).toEqual([])
 })
 
 it('appends an empty JSON Lines file', async () => {
@@ -101,7 +100,8 @@ describe('an import into an existing column', () => {
     ['csv', '[1.0, NULL]', 'INT[]', '[1, NULL]', { types: { v: 'INT[]' } }],
     ['jsonl', '["2024-01-31"]', 'DATE[]', '[2024-01-31]', { types: { v: 'DATE[]' } }],
     ['xlsx', '31/12/24', 'DATE', '2024-12-31; two-digit-years'],
-    ['xlsx', '1.234,5', 'DECIMAL(9,2)', '1234.50'],
+    ['xlsx', '1.234,5', 'DECIMAL(9,2)', '1234.50; converted-text'],
+    ['csv', '1 day|2 days', 'INTERVAL', '1 day|2 days'],
   ])('%s: %s as %s is %s', async (...given) => {
     expect(await append(given)).toBe(given[3])
   })
@@ -119,7 +119,7 @@ describe('an import into an existing column', () => {
     ['csv', '1|x', 'INTEGER', 'INTEGER'],
     ['jsonl', '"1"|"x"', 'INTEGER', 'INTEGER'],
     ['jsonl', '"01-02-03 10:00"', 'TIMESTAMP', 'the day or the month first'],
-    ['jsonl', '["01/02/24"]', 'DATE[]', 'row 1'],
+    ['jsonl', '["01/02/24"]', 'DATE[]', 'the day or the month first'],
     ['xlsx', '31/12/2024 10:00', 'DATE', 'row 1'],
   ])('%s: %s as %s is refused: %s', async (...given) => {
     await expect(append(given)).rejects.toThrow(given[3])

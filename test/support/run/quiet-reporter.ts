@@ -15,7 +15,14 @@ export class QuietReporter extends DefaultReporter {
 
   protected override printTestModule(file: TestModule): void {
     this.#ended++
-    if (file.state() === 'failed') this.log(`failed: ${file.relativeModuleId}`)
+    if (file.state() === 'failed') {
+      // The details come at the end, which a run that is cut off does not reach.
+      const failed = [...file.children.allTests('failed')].flatMap(
+        (test) => test.result().errors ?? [],
+      )
+      const [error] = [...file.errors(), ...failed]
+      this.log(`failed: ${file.relativeModuleId}: ${error?.message.split('\n', 1)[0] ?? ''}`)
+    }
     if (this.isTTY || performance.now() - this.#shownMs < PROGRESS_MS) return
     this.#shownMs = performance.now()
     this.log(`${this.#ended} files have run`)

@@ -3,7 +3,6 @@ import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { formatDuration } from '../../../base/core/duration-text.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
 import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import type { ImportView } from '../../import/import-files.ts'
@@ -34,7 +33,7 @@ export function configureImport(command: Command, context: CliContext): void {
     .addOption(new Option('--append', 'add the rows if the table exists').conflicts('replace'))
     .option('--replace', 'replace the table if it exists, with its columns and constraints')
     .option('--sheet <name>', 'the sheet of a workbook that has several')
-    .option('--strict', 'write nothing if the files leave a doubt')
+    .option('--strict', 'also refuse assumptions, such as a title that is left out')
   addSettingOptions(command)
   addAddressOptions(command)
   command.option('--json', 'print JSON')
@@ -45,7 +44,7 @@ export function configureImport(command: Command, context: CliContext): void {
       'rdb db:import shop orders.csv',
       'rdb db:import shop may.csv june.csv --table orders --append',
       'rdb db:import shop book.xlsx --sheet Prices --table prices --replace',
-      'rdb db:import shop export.csv --date-format %d/%m/%Y --types "{zip: VARCHAR}" --strict',
+      'rdb db:import shop export.csv --date-format %d/%m/%Y --types "{zip: VARCHAR}"',
     ],
     run: async (node, flags: Flags, database: string, paths: readonly string[]) => {
       const startedMs = context.nowMs()
@@ -68,7 +67,7 @@ async function runImport(
   { database, paths }: { readonly database: string; readonly paths: readonly string[] },
   context: CliContext,
 ): Promise<ImportView> {
-  const settings = settingsOfFlags(flags)
+  const settings = { ...settingsOfFlags(flags), ...(flags.strict && { strict: true }) }
   if (flags.table === '' || (flags.table === undefined && paths.length > 1))
     throw new MeshError('ERR_OPTION_INVALID', 'the table for these files has no name', {
       nextStep: 'Name it with --table.',
@@ -89,7 +88,8 @@ async function runImport(
       onRead: async ({ doubts, rows }) => {
         progress.expect(rows)
         await progress.pause()
-        await reportDoubts(doubts, flags, context)
+        // The error names the first.
+        await context.stderr.write(warningsText(doubts.slice(1), context.stderr, 'doubt:'))
       },
       onLoaded: (rows) => {
         progress.countRows(rows)
@@ -109,18 +109,4 @@ async function runImport(
     await progress.end()
     await client.close()
   }
-}
-
-/** @throws MeshError ERR_TABLE_FILE with `--strict` */
-async function reportDoubts(
-  doubts: readonly QueryWarning[],
-  { strict }: Flags,
-  { stderr }: CliContext,
-): Promise<void> {
-  if (doubts.length === 0) return
-  await stderr.write(warningsText(doubts, stderr))
-  if (strict === true)
-    throw new MeshError('ERR_TABLE_FILE', 'the files leave doubts, so nothing was written', {
-      nextStep: 'Give the settings that the warnings name as flags, or leave out --strict.',
-    })
 }

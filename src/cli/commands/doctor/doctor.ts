@@ -95,7 +95,7 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
       ? [
           ...(await meshFindings(node.at(dataDir), options)),
           ...discoveryFindings(options, served),
-          ...(await servedTableFindings(node.at(dataDir), options?.databases ?? [], context)),
+          ...(await servedTableFindings(node.at(dataDir), context)),
         ]
       : options === null
         ? []
@@ -173,32 +173,17 @@ async function startFindings(
 }
 
 /** Asks the running node for the tables of its data files. */
-async function servedTableFindings(
-  node: LocalNode,
-  configured: NodeOptions['databases'],
-  context: CliContext,
-): Promise<Finding[]> {
-  const { parquetFindings, strictFindings, tableFindings } = await import('./table-checks.ts')
-  const { strictTables } = await import('../../../databases/local/strict-tables.ts')
+async function servedTableFindings(node: LocalNode, context: CliContext): Promise<Finding[]> {
+  const { noticeFindings, tableFindings } = await import('./table-checks.ts')
   const { readReports } = await import('../databases/tables.ts')
   try {
     const { databases } = await node.ask('status')
     const served = databases.filter(({ engine, ready }) => engine === 'duckdb' && ready)
     const findings = served.map(async ({ name: database }) => {
-      const {
-        path,
-        strict = false,
-        tables = {},
-      } = configured.find(({ name }) => name === database) ?? {}
-      const isStrict = strictTables(strict, tables)
-      if (isStrict !== undefined) {
-        const read = await readReports(node, context, database)
-        return [...tableFindings(database, read), ...strictFindings(database, read, isStrict)]
-      }
-      const reports = await node.ask('tables', { database })
-      const found = tableFindings(database, reports)
-      // The node reads a file when the first query needs it.
-      return found.length > 0 || path === undefined ? found : await parquetFindings(database, path)
+      const known = await node.ask('tables', { database })
+      const hasFiles = known.some(({ files }) => files.length > 0)
+      const reports = hasFiles ? await readReports(node, context, database) : known
+      return [...tableFindings(database, reports), ...noticeFindings(database, reports)]
     })
     return (await Promise.all(findings)).flat()
   } catch (error) {

@@ -2,8 +2,8 @@
 import { open, opendir, stat } from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
 import { formatOf } from '../../../engines/files/tables/table-files.ts'
-import type { TableReport } from '../../../engines/file-tables.ts'
-import { fail, type Finding, warn } from './finding.ts'
+import type { TableNotice, TableReport } from '../../../engines/file-tables.ts'
+import { fail, type Finding, ok, warn } from './finding.ts'
 import { listed } from '../../output/format.ts'
 import { shellWord } from '../../output/shell-word.ts'
 
@@ -12,6 +12,7 @@ const parquetMagics = ['PAR1', 'PARE']
 const magicBytes = 4
 const entriesMax = 10_000
 const reportedMax = 5
+const listedMax = 100
 
 /** Reports the tables that the running node failed to read. */
 export function tableFindings(database: string, reports: readonly TableReport[]): Finding[] {
@@ -30,25 +31,28 @@ export function tableFindings(database: string, reports: readonly TableReport[])
     .slice(0, reportedMax)
 }
 
-/** Reports the strict tables that have an open doubt. */
-export function strictFindings(
-  database: string,
-  reports: readonly TableReport[],
-  isStrict: (table: string) => boolean,
-): Finding[] {
-  const names = reports
-    .filter(
-      ({ name, notices }) => isStrict(name) && notices.some(({ isDoubt }) => isDoubt === true),
-    )
-    .map(({ name }) => name)
-  if (names.length === 0) return []
+/** Lists the tables in which a doubt fails queries, and those whose texts have got types. */
+export function noticeFindings(database: string, reports: readonly TableReport[]): Finding[] {
+  const having = (test: (notice: TableNotice) => boolean): string => {
+    const names = reports.flatMap(({ name, notices }) => (notices.some(test) ? name : []))
+    return names.length === 0 ? '' : listed(names, listedMax)
+  }
+  const refused = having(({ isDoubt }) => isDoubt === true)
+  const retyped = having(({ kind }) => kind === 'converted-text' || kind === 'leading-zeros')
+  const command = `rdb db:tables ${database}`
   return [
-    warn(
-      'databases',
-      `strict refuses queries of ${database} because of doubts about ${listed(names, reportedMax)}`,
-      `See the doubts and their remedies: rdb db:tables ${database}`,
-    ),
-  ]
+    refused &&
+      warn(
+        'databases',
+        `doubts fail queries of ${refused} in ${database}`,
+        `See their remedies: ${command}`,
+      ),
+    retyped &&
+      ok(
+        'databases',
+        `columns of ${retyped} in ${database} have other types than their files store: see ${command}`,
+      ),
+  ].filter((finding) => finding !== '')
 }
 
 /** Reports Parquet files whose first and last bytes are not the format's magic bytes. */

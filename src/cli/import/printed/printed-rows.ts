@@ -11,7 +11,6 @@ import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { silentLog } from '../../../base/log.ts'
 import type { TableSettings } from '../../../engines/file-tables.ts'
 import { ColumnSums } from '../../../engines/files/text/column-sums.ts'
-import { looksLikeTotal } from '../../../engines/files/text/total-row.ts'
 import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
 import type { ResultValue } from '../../../query-protocol/results/types.ts'
 import { RowBatch } from '../../../sql/row-batch.ts'
@@ -31,7 +30,7 @@ import { findNullSpelling, type NullSpelling } from './single-column.ts'
  */
 export async function openPrintedRows(
   files: SourceFiles,
-  { accept = [], ...settings }: TableSettings,
+  { accept = [], strict: _, ...settings }: TableSettings,
   existing: readonly ExistingColumn[],
   signal: AbortSignal,
 ): Promise<RowSource | null> {
@@ -43,7 +42,7 @@ export async function openPrintedRows(
   try {
     return await openPlane(silentLog, async (closers) => {
       const spool = join(await temporaryFolder(closers), 'batches')
-      const reader = new PrintedReader(files, existing)
+      const reader = new PrintedReader(files, existing, accept)
       await pipeline(reader.parameters(), createWriteStream(spool), { signal })
       const { columns, sizes, remarks } = reader
       const isDoubt = ({ kind, nextStep }: QueryWarning): boolean =>
@@ -99,11 +98,13 @@ class PrintedReader {
   readonly remarks = new Map<string, QueryWarning>()
   readonly #files: SourceFiles
   readonly #existing: readonly ExistingColumn[]
+  readonly #accept: readonly string[]
   readonly #isCsv: boolean
   readonly #batch = new RowBatch()
   #names: readonly string[] = []
 
-  constructor(files: SourceFiles, existing: readonly ExistingColumn[]) {
+  constructor(files: SourceFiles, existing: readonly ExistingColumn[], accept: readonly string[]) {
+    this.#accept = accept
     this.#files = files
     this.#existing = existing
     this.#isCsv = files.table.format === 'text'
@@ -123,6 +124,7 @@ class PrintedReader {
     let beforeLast: string | null = null
     let nulls: NullSpelling | null = null
     const sums = new ColumnSums()
+    let rows = 0
     const path = join(this.#files.root, file)
     for await (const records of readRecords(path, isCsv))
       for (const record of records) {
@@ -144,7 +146,7 @@ class PrintedReader {
           this.#add([null])
         } else if (isCsv) {
           const cells = csvCells(record)
-          sums.add(cells)
+          sums.add(cells, ++rows)
           this.#add(cells)
         } else this.#add(valuesOf(jsonRecord(record), this.#names))
         if (this.#batch.isFull) yield this.#take()
@@ -154,8 +156,10 @@ class PrintedReader {
     if (last === beforeLast && /^,+$/.test(last)) throw new NotPrinted()
     const cells = csvCells(last)
     if (cells.every((cell) => cell === null)) this.#remark('nullRow', file, null)
-    else if (sums.endsWithTotal || looksLikeTotal({ cells: cells.map((cell) => cell ?? '') }))
-      this.#remark('total', file, null)
+    // The general reader leaves out a total, or refuses it.
+    const { sure, doubted } = sums.finish(false)
+    if (sure.length + doubted.length > 0 && !this.#accept.includes('total-row'))
+      throw new NotPrinted()
   }
 
   async #findColumns(record: string): Promise<void> {
@@ -194,7 +198,8 @@ class PrintedReader {
   }
 
   #remark(remark: Remark, file: string | null, column: string | null): void {
-    const { kind, finding, nextStep } = REMARKS[remark]
+    const { kind, finding, nextStep: step } = REMARKS[remark]
+    const nextStep = step && `${step} If that is right, give --accept ${kind}.`
     const message = `${file ?? `Column ${column}`} ${finding}`
     const { table } = this.#files.table
     this.remarks.set(message, { table, kind, message, nextStep, file, line: null, column })

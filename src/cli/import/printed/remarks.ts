@@ -10,11 +10,6 @@ export const REMARKS = {
     finding: 'has VARIANT values, which come back with the types of JSON: a date as a text.',
     nextStep: 'Cast the values to one type, and load them through a table with that type.',
   },
-  total: {
-    kind: 'total-row',
-    finding: 'ends with a line that was read as a row, but may be a total.',
-    nextStep: 'Give --footer 1 to leave it out.',
-  },
   nullRow: {
     kind: 'empty-last-line',
     finding: 'ends with a line without values, which was read as a row of nulls.',
@@ -59,5 +54,5 @@ export const REMARKS = {
   },
 } as const
 
-/** A remark with a next step is a doubt, which `--strict` refuses. The others are notices. */
+/** A remark with a next step is a doubt, which fails the import. The others are notices. */
 export type Remark = keyof typeof REMARKS

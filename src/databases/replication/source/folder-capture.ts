@@ -190,7 +190,13 @@ export class FolderCapture implements Capture {
       if (this.#isSettled(name, scan)) {
         const isRewritten = read.footer === null && nowMs - read.readAtMs < REWRITE_PAUSE_MS_MAX
         this.#confirmed.add(read)
-        chosen.set(name, isRewritten && hasFooter(last) ? last : read)
+        // The source's own engine leaves out the incomplete last line of a log, too.
+        const isLog =
+          read !== last &&
+          OF_LINES.test(name) &&
+          this.#writes.isOpen(scan.files.get(name)?.stat?.ino)
+        const whole = (isLog ? await this.#wholeLines(name, read) : null) ?? read
+        chosen.set(name, isRewritten && hasFooter(last) ? last : whole)
         continue
       }
       const version = (await this.#wholeLines(name, read)) ?? last
@@ -212,7 +218,7 @@ export class FolderCapture implements Capture {
     return chosen
   }
 
-  /** Cuts a file of lines that has grown since it was read after its last whole line. */
+  /** Cuts a file of lines that is still growing after its last whole line. */
   async #wholeLines(name: string, version: FileVersion): Promise<FileVersion | null> {
     const { layout } = this.#deps
     const { entry, path } = version
@@ -222,6 +228,7 @@ export class FolderCapture implements Capture {
     const bytes = await readFrom(path, range)
     const end = (bytes?.lastIndexOf(0x0a) ?? -1) + 1
     if (bytes === null || end === 0 || hashOf(bytes) !== entry.hashes[index]) return null
+    if (end === bytes.length) return version
     const hashes = [...entry.hashes.slice(0, index), hashOf(bytes.subarray(0, end))]
     return { ...version, entry: { size: range.offset + end, hashes } }
   }

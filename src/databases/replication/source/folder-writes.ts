@@ -2,7 +2,11 @@
 import type { Timer } from '../../../base/time/clock.ts'
 import { DELTA_LOG } from '../../../engines/files/lake/lake-formats.ts'
 import { FileWrites, type UnfinishedWrite } from '../../../engines/files/tables/file-writes.ts'
-import { watchWriters } from '../../../engines/files/tables/open-writers.ts'
+import {
+  type OpenWriters,
+  watchWriters,
+  type WriterSearch,
+} from '../../../engines/files/tables/open-writers.ts'
 import type { CaptureDeps } from './capture.ts'
 import type { FolderScan } from './folder-scan.ts'
 
@@ -13,19 +17,24 @@ export class FolderWrites {
   readonly #deps: CaptureDeps
   /** Null for a DuckDB file. */
   readonly #writes: FileWrites | null
+  readonly #search: WriterSearch | null
+  /** Found at most once after each check. */
+  #writers: OpenWriters | undefined
   #unfinished = new Map<string, UnfinishedWrite>()
   #recheck: Timer | null = null
 
   constructor(deps: CaptureDeps) {
     const { layout, clock, signal } = deps
     this.#deps = deps
-    this.#writes = layout.kind === 'duckdb' ? null : new FileWrites(watchWriters(clock.wallMs()))
+    this.#search = layout.kind === 'duckdb' ? null : watchWriters(clock.wallMs())
+    this.#writes = this.#search && new FileWrites(this.#search)
     signal.addEventListener('abort', () => this.#recheck?.cancel())
   }
 
   check({ files }: FolderScan): void {
     const { clock, signal, onChange } = this.#deps
     if (this.#writes === null) return
+    this.#writers = undefined
     const watched = [...files].flatMap(([name, { path, stat = null }]) =>
       path === null || showsItsEnd(name) ? [] : { name, path, stat },
     )
@@ -42,6 +51,10 @@ export class FolderWrites {
 
   isUnfinished(name: string): boolean {
     return this.#unfinished.has(name)
+  }
+
+  isOpen(inode = 0): boolean {
+    return (this.#writers ??= this.#search?.findWriters())?.files.has(inode) === true
   }
 
   /** Whether an unfinished write may end so soon that a state should wait for it. */

@@ -15,7 +15,6 @@ import {
   readFailure,
   sqlError,
 } from '../sql-error.ts'
-import type { StatementClassifier } from '../statements/classifier.ts'
 import { type InspectedRequest, prepareStatement } from '../statements/open-statement.ts'
 import type { QueryRun } from './query-run.ts'
 
@@ -29,7 +28,6 @@ const ADVICE =
 export interface RunFailuresDeps {
   readonly engine: Pick<DuckDbEngine, 'database' | 'kind' | 'role' | 'isReadOnly'>
   readonly tables: LiveTables | null
-  readonly parser: Pick<StatementClassifier, 'tree'>
   readonly log: Log
   /** Takes a connection on which to repeat a read whose result broke without a reason. */
   readonly newRun: (request: InspectedRequest, signal: AbortSignal) => Promise<QueryRun>
@@ -50,25 +48,14 @@ export class RunFailures {
   ): Promise<MeshError> {
     await run.end()
     const failure = await this.#explain(run, request, error)
-    return failure.code === 'ERR_SQL'
-      ? await this.#withRemedy(failure, request, run.signal)
-      : failure
+    return failure.code === 'ERR_SQL' ? this.#withRemedy(failure, request) : failure
   }
 
-  /** A column of prices such as `$2.39` is text, and DuckDB's advice of a cast fails too. */
-  async #withRemedy(
-    error: MeshError,
-    { sql, inspection: { references } }: InspectedRequest,
-    signal: AbortSignal,
-  ): Promise<MeshError> {
-    const { tables } = this.#deps
-    if (tables === null || references === null || !ABOUT_TEXT.test(error.message)) return error
-    // The table may be gone by now, and the first error matters more than that one.
-    const nextStep = await this.#deps.parser
-      .tree(sql)
-      .then((tree) => tables.remedyForText(error.message, references, tree, signal))
-      .catch(() => null)
-    if (nextStep === null) return error
+  /** A column of codes such as `007` is text, and DuckDB's advice of a cast may lose its zeros. */
+  #withRemedy(error: MeshError, { inspection: { references } }: InspectedRequest): MeshError {
+    if (references === null || !ABOUT_TEXT.test(error.message)) return error
+    const nextStep = this.#deps.tables?.remedyForText(references)
+    if (nextStep === undefined) return error
     const message = error.message.replace(ADVICE, '')
     return new MeshError(error.code, message, {
       details: { ...error.details, reason: 'text-column' },

@@ -252,14 +252,6 @@ export class StatementClassifier implements Classifier {
     }
   }
 
-  /** Parses a read with its values. Returns null for EXPLAIN, which shows no rows of a table. */
-  async tree(sql: string): Promise<StatementTree['statements'] | null> {
-    const tree = await this.#queue.run(() => this.#parse(sql))
-    if (!tree.error) return tree.statements
-    if (explainPrefix(outlineSql(sql).tokens) > 0) return null
-    return (await this.#queue.run(() => this.#parse(withoutPivotColumns(sql)))).statements
-  }
-
   /** Tables of a statement that was inspected a short while ago; otherwise empty. */
   tablesOf(sql: string): readonly string[] {
     return this.#bySql.get(sql)?.tables ?? []

@@ -15,6 +15,8 @@ export interface TableReferences {
   readonly file: string | null
   /** Whether the name of a table is computed while the statement runs. */
   readonly computesName: boolean
+  /** Whether the whole statement is a DESCRIBE, which shows no rows of its tables. */
+  readonly isOutline: boolean
   /** The names in references to columns, in lower case. Absent if it may read other columns. */
   readonly columns?: ReadonlySet<string> | undefined
 }
@@ -43,10 +45,14 @@ export class ReferenceReader {
   #readsCatalog = false
   #file: string | null = null
   #computesName = false
+  #isOutline: boolean | undefined
 
-  /** Call it for each node of the tree. */
+  /** Call it for each node of the tree, and for a parent before its children. */
   handleNode(node: Node): void {
     this.#handleColumns(node)
+    const { type, from_table: from } = node
+    if (typeof type === 'string' && type.endsWith('_NODE'))
+      this.#isOutline ??= isMapping(from) && from['show_type'] === 'DESCRIBE' && isBareStar(node)
     const expressions = isMapping(node['cte_map']) ? node['cte_map']['map'] : undefined
     if (Array.isArray(expressions))
       for (const expression of expressions.filter(isMapping))
@@ -67,6 +73,7 @@ export class ReferenceReader {
       readsCatalog: this.#readsCatalog,
       file: this.#file,
       computesName: this.#computesName,
+      isOutline: this.#isOutline === true,
       ...(!this.#readsUnnamed && !readsRow && { columns: this.#columns }),
     }
   }
@@ -140,6 +147,11 @@ export class ReferenceReader {
       else this.#computesName = true
     }
   }
+}
+
+/** DuckDB parses DESCRIBE as `SELECT * FROM (DESCRIBE …)`. */
+function isBareStar({ select_list: list, where_clause: where }: Node): boolean {
+  return !where && [list].flat().every((item) => isMapping(item) && item['type'] === 'STAR')
 }
 
 function textOf(value: unknown): string {

@@ -30,7 +30,7 @@ export interface TableRecord extends ReadTable {
 }
 
 /** Raise this version when a reader makes a different table of the same file: caches rebuild. */
-export const READ_RULES = 12
+export const READ_RULES = 13
 
 /** Returns null for a comment that is not a record of the current `READ_RULES`. */
 export function parseRecord(comment: string): TableRecord | null {

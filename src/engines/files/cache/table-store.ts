@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util'
 import duckdb from '@duckdb/node-bindings'
 import type { TableColumn, TableSettings } from '../../file-tables.ts'
 import { interruptible } from '../../duckdb/connections/interruptible.ts'
-import type { ReadTable, SourceFile } from '../types.ts'
+import type { ReadContext, ReadTable, SourceFile } from '../types.ts'
 import { runStatement, strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { sumOfHashes } from '../tables/table-digest.ts'
@@ -19,13 +19,10 @@ import { isReadInPlace, type TableFormat } from '../tables/table-files.ts'
 import { READERS } from '../tables/table-readers.ts'
 import { checkTypes, settingsOfTable } from '../tables/table-settings.ts'
 
-export interface ReadRequest {
+export interface ReadRequest extends Omit<ReadContext, 'connection' | 'scratchDir' | 'target'> {
   readonly table: string
   readonly format: TableFormat
   readonly files: readonly SourceFile[]
-  readonly settings: TableSettings
-  readonly signal: AbortSignal
-  readonly onProgress: (share: number) => void
 }
 
 export interface MadeTable {
@@ -83,13 +80,13 @@ export class TableStore {
 
   /** Reads files into a table that nobody sees until `publish`. */
   async make(request: ReadRequest): Promise<MadeTable> {
-    const { table, format, files, settings, signal, onProgress } = request
+    const { table, format, files, settings, signal } = request
     const name = table + UNFINISHED
     await this.drop(name)
     if (isReadInPlace(format)) this.#views.add(name)
     return await this.#withScratch(async (connection, scratchDir) => {
       const target = `main.${sqlIdentifier(name)}`
-      const context = { connection, scratchDir, target, settings, signal, onProgress }
+      const context = { ...request, connection, scratchDir, target }
       await checkTypes(connection, settings)
       const read = await interruptible(connection, signal, () =>
         READERS[format].read(files, context),
@@ -134,13 +131,13 @@ export class TableStore {
     before: TableRecord,
     recordOf: (made: MadeTable) => Promise<TableRecord | null>,
   ): Promise<TableRecord | null> {
-    const { table, format, files, settings, signal, onProgress } = request
+    const { table, format, files } = request
     const { append } = READERS[format]
     const [file] = files
     if (append === null || file === undefined || before.resume === null) return null
     return await this.#withScratch(async (connection, scratchDir) => {
       const target = `main.${sqlIdentifier(table)}`
-      const context = { connection, scratchDir, target, settings, signal, onProgress }
+      const context = { ...request, connection, scratchDir, target }
       await runStatement(connection, 'BEGIN')
       const read = await append(file, before, context)
       // Closing the connection rolls back the added rows.
@@ -168,12 +165,12 @@ export class TableStore {
     unchanged: ReadonlySet<string>,
     recordOf: (made: MadeTable) => Promise<TableRecord | null>,
   ): Promise<TableRecord | null> {
-    const { table, format, files, settings, signal, onProgress } = request
+    const { table, format, files } = request
     const { update } = READERS[format]
     if (update === undefined) return null
     return await this.#withScratch(async (connection, scratchDir) => {
       const target = `main.${sqlIdentifier(table)}`
-      const context = { connection, scratchDir, target, settings, signal, onProgress }
+      const context = { ...request, connection, scratchDir, target }
       // Closing the connection rolls back what is not committed.
       await runStatement(connection, 'BEGIN')
       const made = await editRows(context, before, () =>
@@ -220,13 +217,6 @@ export class TableStore {
       interruptible(connection, signal, () =>
         sumHashes(connection, `main.${sqlIdentifier(table)}`, columns, 0),
       ),
-    )
-  }
-
-  /** Runs work that only reads, on the current state of the tables. */
-  read<T>(signal: AbortSignal, work: (connection: duckdb.Connection) => Promise<T>): Promise<T> {
-    return this.#connected((connection) =>
-      interruptible(connection, signal, () => work(connection)),
     )
   }
 

@@ -6,11 +6,7 @@ import type { TableNotice } from '../../file-tables.ts'
 import type { CellFormat, DecimalSign } from './cell-format.ts'
 import type { ColumnFacts } from './column-evidence.ts'
 import type { OpenQuestion } from './column-readings.ts'
-import { mistypedCell } from './mistyped-cells.ts'
 import { MISREAD_ZONE, typeFamily } from './type-cuts.ts'
-
-/** Marks the notice of a column that would have a type without a few of its cells. */
-export const STRAY_CELLS = 'because of cells such as'
 
 type Text = Pick<TableNotice, 'kind' | 'message' | 'nextStep' | 'isDoubt'>
 
@@ -27,7 +23,6 @@ export function openNotice(column: string, question: OpenQuestion): TableNotice 
       kind,
       message: `Column ${column} stays text: ${reason}.`,
       nextStep,
-      isDoubt: true,
     })
   if (question === 'code')
     return doubt(
@@ -55,13 +50,13 @@ export function assumedNotice(
   { id, date = '', decimal }: CellFormat,
 ): TableNotice {
   const doubt = (kind: string, assumed: string, nextStep: string): TableNotice =>
-    about(column, { kind, message: `Column ${column} ${assumed}.`, nextStep, isDoubt: true })
+    about(column, { kind, message: `Column ${column} ${assumed}.`, nextStep })
   const setFormat = `Set dateFormat of the table to ${date}, or to the format that the dates have.`
   if (question === 'century')
     return doubt(
       'two-digit-years',
       `has years of two digits: its dates were read as ${date}, from 1969 to 2068`,
-      setFormat,
+      `If a year may be earlier, write four digits, or set types.${column} of the table to VARCHAR.`,
     )
   if (question === 'date order')
     return doubt(
@@ -72,7 +67,12 @@ export function assumedNotice(
   const assumed = id.startsWith('grouped')
     ? `1${decimal === '.' ? ',' : '.'}250 was read as 1250, but may have three decimals`
     : `1${decimal ?? '.'}250 was read with three decimals, but may be 1250`
-  return doubt('ambiguous-numbers', `has numbers with two readings: ${assumed}`, SET_DECIMAL)
+  const notice = doubt(
+    'ambiguous-numbers',
+    `has numbers with two readings: ${assumed}`,
+    SET_DECIMAL,
+  )
+  return question === 'likely thousands' ? { ...notice, isDoubt: false } : notice
 }
 
 export function assumedSignNotice(column: string, sign: DecimalSign): TableNotice {
@@ -80,7 +80,6 @@ export function assumedSignNotice(column: string, sign: DecimalSign): TableNotic
     kind: 'ambiguous-numbers',
     message: `Column ${column} has numbers with two readings, like 1.250 or 1,250: "${sign}" was taken for the decimal sign.`,
     nextStep: SET_DECIMAL,
-    isDoubt: true,
   })
 }
 
@@ -89,7 +88,6 @@ export function bracketsNotice(column: string): TableNotice {
     kind: 'ambiguous-numbers',
     message: `Column ${column} stays text: all its numbers are in brackets, and may be negative or labels.`,
     nextStep: `Set types.${column} of the table to DOUBLE for negative numbers, or to VARCHAR.`,
-    isDoubt: true,
   })
 }
 
@@ -101,7 +99,6 @@ export function twinsNotices(column: string, facts: ColumnFacts): TableNotice[] 
       kind: 'merged-values',
       message: `Column ${column} has "${twins.join('" and "')}", which were read as the same number.`,
       nextStep: `Set types.${column} of the table to VARCHAR for versions or codes, or to DOUBLE.`,
-      isDoubt: true,
     }),
   ]
 }
@@ -113,7 +110,6 @@ function octoberNotices(column: string, { formats, paddedScale }: ColumnFacts): 
       kind: 'merged-values',
       message: `Column ${column} may have years and months, but was read as numbers: 2024.10 is the same as 2024.1.`,
       nextStep: `Set types.${column} of the table to VARCHAR for months, or to DOUBLE.`,
-      isDoubt: true,
     }),
   ]
 }
@@ -121,17 +117,12 @@ function octoberNotices(column: string, { formats, paddedScale }: ColumnFacts): 
 export function strayNotice(column: string, cells: readonly string[]): TableNotice {
   return about(column, {
     kind: 'stray-text',
-    message: `Column ${column} is text, and sorts as text, ${STRAY_CELLS} "${cells.join('", "')}".`,
-    nextStep: `Correct these cells, or set types.${column} of the table: VARCHAR keeps the text.`,
+    message: `Column ${column} would sort and compare as text, because of cells such as "${cells.join('", "')}".`,
+    nextStep: `Correct or empty these cells, or set types.${column} of the table: VARCHAR keeps the text.`,
   })
 }
 
-/** Several marks are a doubt until a type is set: `-` may mean zero where `?` means unknown. */
-export function marksNotices(
-  column: string,
-  marks: readonly string[],
-  isTypeSet: boolean,
-): TableNotice[] {
+export function marksNotices(column: string, marks: readonly string[]): TableNotice[] {
   const written = marks.filter((mark) => mark !== '').map((mark) => `"${mark}"`)
   if (written.length === 0) return []
   return [
@@ -139,7 +130,6 @@ export function marksNotices(
       kind: 'missing-marks',
       message: `Column ${column} has null where the file has ${written.join(' or ')}.`,
       nextStep: `To keep the cells as text, set types.${column} of the table to VARCHAR.`,
-      ...(written.length > 1 && !isTypeSet ? { isDoubt: true } : {}),
     }),
   ]
 }
@@ -149,7 +139,6 @@ export function roundedNotice(column: string, type: string): TableNotice {
     kind: typeFamily(type) === 'number' ? 'rounded-numbers' : 'cut-times',
     message: `Column ${column} has values that its type ${type} rounds or cuts.`,
     nextStep: `Set types.${column} of the table to a type that keeps them, or remove that setting.`,
-    isDoubt: true,
   })
 }
 
@@ -164,7 +153,6 @@ export function zoneNotices(
       kind: 'ambiguous-dates',
       message: `Column ${column} has a zone whose letters were not read in their usual meaning, such as BST as Bangladesh or AST as Alaska.`,
       nextStep: 'Export the times with offsets, or with zones such as Europe/London.',
-      isDoubt: true,
     }),
   ]
 }
@@ -191,19 +179,17 @@ const LONG_TIMES = {
 }
 
 /** Why a column stays text, by the id of the first format that fits it. */
-const REASONS: Readonly<Record<string, { kind: string; reason: string; isDoubt?: true }>> = {
+const REASONS: Readonly<Record<string, { kind: string; reason: string }>> = {
   'long time': LONG_TIMES,
   'long instant': LONG_TIMES,
   'long timestamp': { ...LONG_TIMES, reason: 'no type keeps all digits of its times' },
   'any zone': {
     kind: 'mixed-zones',
     reason: 'some of its times have an offset from UTC, and others have none',
-    isDoubt: true,
   },
   'any date': {
     kind: 'mixed-dates',
     reason: 'its dates differ in format, such as the day first in some and the month in others',
-    isDoubt: true,
   },
   'any number': {
     kind: 'kept-as-text',
@@ -217,25 +203,24 @@ export function textNotices(column: string, facts: ColumnFacts): TableNotice[] {
   const { formats, figures, words, word } = facts
   const known = formats?.map((id) => REASONS[id]).find(Boolean)
   if (figures === 0 || words > figures) return []
-  const mistyped = known === undefined ? mistypedCell(facts) : null
-  if (mistyped !== null) return [{ ...strayNotice(column, [mistyped]), isDoubt: true }]
   if (word !== null)
     return [
       about(column, {
         kind: 'stray-text',
-        message: `Column ${column} is text ${STRAY_CELLS} "${word}".`,
+        message: `Column ${column} is text because of cells such as "${word}".`,
         nextStep: 'Correct these cells if the column should have numbers, dates or times.',
+        isDoubt: false,
       }),
     ]
-  const { reason, ...kind } = known ?? {
+  const { reason, kind } = known ?? {
     kind: 'kept-as-text',
     reason: 'no one format of numbers, dates or times fits all its cells',
   }
   const { misfit } = facts.examples
-  const where = misfit === null || kind.isDoubt === true ? '' : ` See "${misfit}".`
+  const where = misfit === null || kind !== 'kept-as-text' ? '' : ` See "${misfit}".`
   return [
     about(column, {
-      ...kind,
+      kind,
       message: `Column ${column} stays text: ${reason}.${where}`,
       nextStep: `Correct the cells, or set types.${column} of the table: VARCHAR keeps the text.`,
     }),

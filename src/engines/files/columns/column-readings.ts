@@ -4,7 +4,7 @@ import type { CellFormat, DecimalSign } from './cell-format.ts'
 import { dateOrder } from './date-formats.ts'
 
 /** The question that the cells of a column leave open. */
-export type OpenQuestion = 'date order' | 'century' | 'decimal sign' | 'code'
+export type OpenQuestion = 'date order' | 'century' | 'decimal sign' | 'likely thousands' | 'code'
 
 export interface Reading {
   /** The best format. Null when no format of a value fits. */
@@ -66,7 +66,8 @@ function readDates(
 /**
  * Reading 1.250 as 1250, or 1,250 as 1.25, needs proof in each file of the column, or the setting.
  * Reading 1.250 as it stands needs only that the file is one with decimal points. But beside 850
- * it is a doubt: a writer of three decimals would have written 850.000.
+ * it is a doubt: a writer of three decimals would have written 850.000. So 1,250 beside 850 is
+ * likely to be thousands, as it is where other columns reveal the sign.
  */
 function readNumbers(
   first: CellFormat,
@@ -85,7 +86,11 @@ function readNumbers(
     ? !isProven || hasOpenFile
     : mayBeThousands || (format.decimal === ',' && hasOpenFile)
   const isAssumed = lacksProof && settings.decimal !== format.decimal
-  return isAssumed ? { format, question: 'decimal sign', isGuess: false } : sure(format)
+  const isLikely =
+    format.id.startsWith('grouped') &&
+    (isSignRevealed || (format.decimal === '.' && !hasFixedDecimals && !isSignDisputed))
+  const question = isLikely ? 'likely thousands' : 'decimal sign'
+  return isAssumed ? { format, question, isGuess: false } : sure(format)
 }
 
 /** The decimal sign of a column that fits formats of only one. */

@@ -82,7 +82,6 @@ export function displacedColumn(
     file: null,
     line: null,
     column,
-    isDoubt: true,
   }
   return { name, notice }
 }

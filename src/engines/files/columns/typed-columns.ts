@@ -129,7 +129,7 @@ function inferred({ name, facts, fitting }: FoundColumn, hints: ReadingHints): T
       ...(question === null ? [] : [assumedNotice(name, question, format)]),
       ...twinsNotices(name, facts),
       ...zoneNotices(name, facts, format),
-      ...marksNotices(name, facts.marks, false),
+      ...marksNotices(name, facts.marks),
     ],
   }
 }
@@ -166,7 +166,10 @@ function configured(
   if (family === 'text') return asText(name, [], type)
   if (facts === null) return { column: converted(name, type, [], (cell) => cell), notices: [] }
   const akin = fitting.filter((format) => typeFamily(format.type) === family)
-  const { format, question } = chooseReading(akin.length > 0 ? akin : fitting, hints)
+  const { format, question } = chooseReading(
+    akin.length > 0 ? [...akin, ...fitting.filter(({ id }) => id === 'three decimals')] : fitting,
+    hints,
+  )
   const sign = format?.decimal ?? hints.settings.decimal ?? hints.sign
   const value =
     format === null || format === INSTANT
@@ -193,7 +196,7 @@ function configured(
       ...(isSignAssumed ? [assumedSignNotice(name, sign ?? '.')] : []),
       ...zoneNotices(name, facts, format),
       ...(isCut ? [roundedNotice(name, type)] : []),
-      ...marksNotices(name, facts.marks, true),
+      ...marksNotices(name, facts.marks),
     ],
   }
 }

@@ -1,7 +1,8 @@
-/** The meanings that a text cell may have under the setting `convertText`. */
+/** The meanings that a text cell may have. */
 
 export interface CellReading {
-  readonly kind: 'numbers' | 'dates' | 'months' | 'quarters' | 'times' | 'timestamps' | 'instants'
+  readonly kind:
+    'numbers' | 'booleans' | 'dates' | 'months' | 'quarters' | 'times' | 'timestamps' | 'instants'
   /** The unit or currency of a number, if it has one. */
   readonly unit?: string
   /** The decimal sign, the order of day and month, or the language that the reading assumes. */
@@ -14,5 +15,5 @@ export interface CellReading {
 
 /** Readings with the same key can share a column. A unit may be plural, but `ms` is not `m`. */
 export function keyOf({ kind, unit = '', variant }: CellReading): string {
-  return `${kind} ${variant} ${unit.replace(/(?<=\p{L}\p{Ll})s$/u, '')}`
+  return `${kind === 'timestamps' ? 'dates' : kind} ${variant} ${unit.replace(/(?<=\p{L}\p{Ll})s$/u, '')}`
 }

@@ -1,121 +1,149 @@
-/** Decides from all values of a text column whether it has exactly one reading. */
+/** Counts the readings of a text column's cells. The counts are JSON, and grow with added rows. */
 import type { TableSettings } from '../../file-tables.ts'
 import { dateOrder } from '../columns/date-formats.ts'
 import { isMissingMark } from '../columns/missing-marks.ts'
-import { DECIMAL_DIGITS_MAX, DOUBLE_DIGITS } from '../columns/number-formats.ts'
-import { mayBracketsNegate, tidied } from '../words/tokens.ts'
+import { isShortestDouble } from '../columns/number-digits.ts'
+import { DOUBLE_DIGITS } from '../columns/number-formats.ts'
+import { isMoney, tidied } from '../words/tokens.ts'
 import { type CellReading, keyOf } from './cell-readings.ts'
 import { dateReadings } from './written-dates.ts'
 import { numberReadings } from './written-numbers.ts'
 
+/** The cells that have one reading. */
+export interface Tally {
+  rows: number
+  /** The first different cells, and the reading of the very first. */
+  readonly cells: string[]
+  readonly example: CellReading
+  mayBeCodes: boolean
+  /** Whether all cells have only digits and points. */
+  areBare: boolean
+  hasTimes: boolean
+  /** Whether a DOUBLE keeps the digits of each number. */
+  areDoubles: boolean
+  /** The most and the fewest digits before and after the decimal sign. */
+  whole: number
+  leastWhole: number
+  scale: number
+  leastScale: number
+  /** Most digits of a fraction that ends with a zero. */
+  paddedScale: number
+}
+
+export interface ColumnCounts {
+  /** The rows that have a value; those with any date or time, with money, and with no reading. */
+  readonly rows: Record<'all' | 'dates' | 'money' | 'misfits' | 'codes', number>
+  readonly marks: string[]
+  /** By the key of their reading. */
+  readonly tallies: Record<string, Tally>
+  /** The first different cells that have no reading, and those among them that look like codes. */
+  readonly misfits: string[]
+  readonly codes: string[]
+  hasSureCode: boolean
+  /** For two keys with a line break between them, a cell to which they give different values. */
+  readonly rivals: Record<string, string>
+}
+
 const CELL_LENGTH_MAX = 100
-const BIGINT_DIGITS = 18
-const TYPES = {
-  dates: 'DATE',
-  months: 'DATE',
-  quarters: 'DATE',
-  times: 'TIME',
-  timestamps: 'TIMESTAMP',
-  instants: 'TIMESTAMP WITH TIME ZONE',
-}
+const EXAMPLES_MAX = 16
+/** Words after numbers may all differ, as the names of streets do. */
+const TALLIES_MAX = 256
+const DIGITS = /^-?[1-9]\d*$/
+/** These sort and compare rightly as text, as other codes do. */
+const PERIOD_CODE = /^\d{4}[-/M]\d\d$|Q\d/
+/** A leading zero, a phone number, a long postal code, or a time with more digits than a type keeps. */
+const SURE_CODE = /^0\d[\w -]*$|^\+[\d ]{7,}$|^\d{3,}-\d{4}$|:\d\d\.\d{7}/
+/** Such as `A/5 21171`, `12b`, `10-19` and `1.2.3`. */
+const CODE = /^\p{Lu}\P{Ll}*\d|^\d+ ?[a-dA-D]$|^\(?\d+(?:\)? ?-\d+|(?:[ ./)-]+\d+){2,})$/u
 
-export function readingsOf(
-  cell: string,
-  { decimal, dateFormat = '' }: TableSettings,
-): CellReading[] {
-  if (cell.length > CELL_LENGTH_MAX || !/\d/.test(cell)) return []
+export function readingsOf(cell: string, settings: TableSettings): CellReading[] {
+  if (cell.length > CELL_LENGTH_MAX) return []
+  if (/^(?:true|false)$/i.test(cell)) return [{ kind: 'booleans', variant: '', value: cell }]
+  if (!/\p{Nd}/u.test(cell)) return []
+  const { decimal, dateFormat = '', convertText = false } = settings
   const plain = tidied(cell)
-  return [...dateReadings(plain, dateOrder(dateFormat)), ...numberReadings(plain, decimal)]
+  const dates = DIGITS.test(plain) ? [] : dateReadings(plain, dateOrder(dateFormat))
+  const isCode = dates.length > 0 && !convertText && PERIOD_CODE.test(plain)
+  const marked = isCode ? dates.map((date) => ({ ...date, mayBeCode: true })) : dates
+  return [...marked, ...numberReadings(plain, decimal)]
 }
 
-/** Explains why a cell has no reading. */
-function misfitReason(cell: string): string {
-  const shown = `"${cell.slice(0, CELL_LENGTH_MAX)}"`
-  if (/^ *[<>≤≥~]|\d\+$/.test(cell)) return `${shown} is a bound or an estimate, not a value`
-  if (/^ *\([^\d\n\r]*\d.*\) *$/.test(cell) && !mayBracketsNegate(cell))
-    return `the brackets of ${shown} may be a minus or a remark`
-  if (/^\P{L}?(?<!\d)0\d+\D*$/u.test(cell)) return `${shown} would lose its leading zero`
-  return `${shown} is not a number with a plain unit, a time, or a date with a full year`
+export function noCounts(): ColumnCounts {
+  const rows = { all: 0, dates: 0, money: 0, misfits: 0, codes: 0 }
+  return { rows, marks: [], tallies: {}, misfits: [], codes: [], hasSureCode: false, rivals: {} }
 }
 
-/** The values go through `narrow`, and then once more through `convert`. */
-export class ColumnConversion {
-  readonly marks = new Set<string>()
-  /** Why the column stays text; null while it may convert. */
-  refusal: string | null = null
-  example: (CellReading & { readonly cell: string }) | null = null
-  /** A cell with two readings, between which only other cells decide. */
-  openCell: string | null = null
-  readonly #settings: TableSettings
-  #keys: ReadonlySet<string> | null = null
-  /** The last cell that ruled out a reading. */
-  #witness = ''
-  #mayBeCodes = true
-  #mayBeVersions = true
-  #whole = 0
-  #scale = 0
-  #paddedScale = 0
-  #leastScale = Infinity
-
-  constructor(settings: TableSettings) {
-    this.#settings = settings
+/** Counts a cell that stands in so many rows, and returns its readings. */
+export function countCell(
+  counts: ColumnCounts,
+  cell: string,
+  rows: number,
+  settings: TableSettings,
+): CellReading[] {
+  if (cell.trim() === '' || isMissingMark(cell)) {
+    if (!counts.marks.includes(cell.trim())) counts.marks.push(cell.trim())
+    return []
   }
-
-  /** Rules out the readings that the cell does not have. */
-  narrow(cell: string): void {
-    if (this.refusal !== null) return
-    if (cell.trim() === '' || isMissingMark(cell)) {
-      this.marks.add(cell.trim())
-      return
-    }
-    const readings = readingsOf(cell, this.#settings)
-    const keys = new Set(readings.map(keyOf).filter((key) => this.#keys?.has(key) ?? true))
-    if (readings.length === 0) this.refusal = misfitReason(cell)
-    else if (keys.size === 0)
-      this.refusal = `"${this.#witness}" and "${cell}" differ in unit, format or language`
-    if (keys.size !== this.#keys?.size) this.#witness = cell
-    this.#keys = keys
-  }
-
-  /** Returns the value on which the remaining readings agree, or null for a missing value. */
-  convert(cell: string): string | null {
-    const all = readingsOf(cell, this.#settings)
-    const [reading, ...others] = all.filter((each) => this.#keys?.has(keyOf(each)))
-    if (reading === undefined) return null
-    const { value, kind, variant } = reading
-    const rival = others.find((other) => other.value !== value)
-    if (rival !== undefined) this.refusal ??= `"${cell}" may mean ${value} or ${rival.value}`
+  const readings = readingsOf(cell, settings)
+  const [first] = readings
+  counts.rows.all += rows
+  if (first === undefined) countMisfit(counts, cell.slice(0, CELL_LENGTH_MAX), rows)
+  else if (first.kind !== 'numbers') counts.rows.dates += rows
+  else if (first.unit !== '' && isMoney(cell)) counts.rows.money += rows
+  for (const [key, reading] of new Map(readings.map((one) => [keyOf(one), one]))) {
+    if (key in counts.tallies || Object.keys(counts.tallies).length < TALLIES_MAX)
+      countReading((counts.tallies[key] ??= newTally(reading)), reading, cell, rows)
+    for (const other of readings)
+      if (other.value !== reading.value)
+        counts.rivals[`${key}\n${keyOf(other)}`] ??=
+          `"${cell}" may mean ${reading.value} or ${other.value}`
     // JSON and workbooks write their real numbers with a point, also among texts with a comma.
-    if (variant === ',' && /^-?\d+\.\d{3}$/.test(cell))
-      this.refusal ??= `"${cell}" may mean ${cell} or ${value}`
-    if (all.some((other) => other.kind === kind && other.value !== value)) this.openCell ??= cell
-    this.example ??= { ...reading, cell }
-    this.#mayBeCodes &&= reading.mayBeCode === true
-    this.#mayBeVersions &&= /^[\d.]+$/.test(cell)
-    if (kind === 'numbers') this.#measure(value)
-    return value
+    if (reading.variant === ',' && /^-?\d+\.\d{3}$/.test(cell))
+      counts.rivals[`${key}\nreal`] ??= `"${cell}" may mean ${cell} or ${reading.value}`
   }
+  return readings
+}
 
-  /** Returns the type that holds all converted values, or null if the column stays text. */
-  finish(): string | null {
-    if (this.example === null) return null
-    const { kind, cell } = this.example
-    const digits = this.#whole + this.#scale
-    if (this.#mayBeCodes || (this.#mayBeVersions && this.#paddedScale > this.#leastScale))
-      this.refusal ??= `cells such as "${cell}" may be codes or versions`
-    if (digits > DECIMAL_DIGITS_MAX) this.refusal ??= 'no type of numbers keeps all its digits'
-    if (this.refusal !== null) return null
-    if (kind !== 'numbers') return TYPES[kind]
-    if (this.#scale === 0) return digits <= BIGINT_DIGITS ? 'BIGINT' : 'HUGEINT'
-    return digits <= DOUBLE_DIGITS ? 'DOUBLE' : `DECIMAL(${DECIMAL_DIGITS_MAX},${this.#scale})`
-  }
+function countMisfit(counts: ColumnCounts, cell: string, rows: number): void {
+  counts.rows.misfits += rows
+  addExample(counts.misfits, cell)
+  counts.hasSureCode ||= SURE_CODE.test(cell)
+  if (!CODE.test(cell)) return
+  counts.rows.codes += rows
+  addExample(counts.codes, cell)
+}
 
-  #measure(number: string): void {
-    const [whole = '', fraction] = number.replace('-', '').split('.')
-    this.#whole = Math.max(this.#whole, whole.length)
-    if (fraction === undefined) return
-    this.#scale = Math.max(this.#scale, fraction.length)
-    this.#leastScale = Math.min(this.#leastScale, fraction.length)
-    if (fraction.endsWith('0')) this.#paddedScale = Math.max(this.#paddedScale, fraction.length)
+function newTally(example: CellReading): Tally {
+  const digits = { whole: 0, leastWhole: 99, scale: 0, leastScale: 99, paddedScale: 0 }
+  return {
+    rows: 0,
+    cells: [],
+    example,
+    mayBeCodes: true,
+    areBare: true,
+    hasTimes: false,
+    areDoubles: true,
+    ...digits,
   }
+}
+
+function countReading(tally: Tally, reading: CellReading, cell: string, rows: number): void {
+  tally.rows += rows
+  addExample(tally.cells, cell)
+  tally.mayBeCodes &&= reading.mayBeCode === true
+  tally.areBare &&= /^[\d.]+$/.test(cell)
+  tally.hasTimes ||= reading.kind === 'timestamps'
+  if (reading.kind !== 'numbers') return
+  tally.areDoubles &&= reading.value.length <= DOUBLE_DIGITS || isShortestDouble(reading.value)
+  const [whole = '', fraction] = reading.value.replace('-', '').split('.')
+  tally.whole = Math.max(tally.whole, whole.length)
+  tally.leastWhole = Math.min(tally.leastWhole, whole.length)
+  if (fraction === undefined) return
+  tally.scale = Math.max(tally.scale, fraction.length)
+  tally.leastScale = Math.min(tally.leastScale, fraction.length)
+  if (fraction.endsWith('0')) tally.paddedScale = Math.max(tally.paddedScale, fraction.length)
+}
+
+function addExample(examples: string[], cell: string): void {
+  if (examples.length < EXAMPLES_MAX && !examples.includes(cell)) examples.push(cell)
 }

@@ -1,155 +1,108 @@
-/**
- * Applies the setting `convertText` to a table that a reader has made. It works on the columns that
- * the reader left as text, so that all kinds of files follow one rule and other settings win.
- */
+/** Reads the cells of text columns from DuckDB, and writes the SQL that converts them. */
 import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import duckdb from '@duckdb/node-bindings'
-import { sqlIdentifier } from '../../../sql/quoting.ts'
-import { runStatement, streamStrings, strings } from '../../duckdb/raw-database.ts'
-import type { TableNotice } from '../../file-tables.ts'
-import { isMissing } from '../columns/cell-formats.ts'
-import { marksNotices } from '../columns/column-notices.ts'
-import { configuredType } from '../columns/typed-columns.ts'
+import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
+import { streamStrings, strings } from '../../duckdb/raw-database.ts'
+import type { TableColumn, TableSettings } from '../../file-tables.ts'
+import { isMissingMark } from '../columns/missing-marks.ts'
 import { sqlPath } from '../sql-path.ts'
-import type { ReadContext, ReadTable, SourceFile } from '../types.ts'
-import { ColumnConversion, readingsOf } from './column-conversion.ts'
+import type { ReadContext } from '../types.ts'
+import { keyOf } from './cell-readings.ts'
+import { type ColumnCounts, countCell, readingsOf } from './column-conversion.ts'
+import type { ColumnVerdict } from './column-verdict.ts'
 
-/** The first cells tell a column of words from one whose owner expects a conversion. */
-const SAMPLE_CELLS = 100
-const LIKE_VALUE = /^[^\p{L}\d]*\d\P{L}*(?:\p{L}+\P{L}*)?$|^\p{L}+\P{L}*\d$/u
-/** The kinds of notices that explain why a column is text. */
-const ABOUT_TEXT = /-text$|^(?:ambiguous|mixed)-|^types-differ$/
+export const SAMPLE_ROWS = 2048
+const SAMPLE_CELLS = 32
+const SAMPLE_CHARS = 101
+/** So few different cells say nothing about the others, such as `pending` above amounts. */
+const TELLING_CELLS_MIN = 4
 
-interface Converted {
-  readonly type: string
-  /** A file of JSON lines with each distinct cell and its value. */
-  readonly path: string
+/**
+ * Returns the columns whose first rows allow that they hold numbers or dates. The others are
+ * ordinary text, and are not read again.
+ * @param source an SQL FROM item that begins with the first rows of the table
+ */
+export async function mayHoldValues(
+  names: readonly string[],
+  source: string,
+  { connection, settings }: ReadContext,
+): Promise<string[]> {
+  if (names.length === 0) return []
+  const cells = names.map((name) => `left(${sqlIdentifier(name)}, ${SAMPLE_CHARS})`)
+  const sql = `SELECT place, to_json(min_by(v, hash(v), ${SAMPLE_CELLS}))::VARCHAR
+    FROM (SELECT DISTINCT unnest(range(${names.length})) AS place, unnest([${cells.join(', ')}]) AS v
+      FROM (FROM ${source} LIMIT ${SAMPLE_ROWS})) WHERE v IS NOT NULL GROUP BY ALL`
+  const found = await strings(await duckdb.query(connection, sql))
+  const texts = found.filter(([, sample = '']) =>
+    isOrdinary(JSON.parse(sample) as string[], settings),
+  )
+  const ordinary = new Set(texts.map(([at]) => Number(at)))
+  return names.filter((_, at) => !ordinary.has(at))
 }
 
-export async function convertText(
-  files: readonly SourceFile[],
-  read: ReadTable,
-  context: ReadContext,
-): Promise<ReadTable> {
-  const { connection, target, settings, scratchDir } = context
-  const partitions = new Set(files.flatMap((file) => Object.keys(file.partitions)))
-  const texts = read.columns.filter(
-    ({ name, type }) =>
-      type === 'VARCHAR' && configuredType(name, settings) === null && !partitions.has(name),
-  )
-  if (texts.length === 0) return read
-  const converted = new Map<string, Converted>()
-  const notices: TableNotice[] = []
-  // New lines can be appended only if each text column has a cell that keeps it text for good.
-  let canResume = true
-  for (const [at, { name }] of texts.entries()) {
-    const cell = sqlIdentifier(name)
-    const first = `SELECT ${cell} FROM ${target} WHERE NOT ${isMissing(cell)} LIMIT ${SAMPLE_CELLS}`
-    const sample = (await strings(await duckdb.query(connection, first))).flat()
-    const column = new ColumnConversion(settings)
-    for (const text of sample) column.narrow(text)
-    for await (const cells of distinctCells(cell, column, context))
-      for (const text of cells) column.narrow(text)
-    canResume &&= column.refusal !== null
-    const path = join(scratchDir, `converted-${at}.jsonl`)
-    for await (const cells of distinctCells(cell, column, context)) {
-      const lines = cells.map(
-        (text) => `${JSON.stringify({ text, value: column.convert(text) })}\n`,
-      )
-      await appendFile(path, lines.join(''))
-    }
-    const type = column.finish()
-    if (type !== null) converted.set(name, { type, path })
-    const values = sample.filter(
-      (text) => LIKE_VALUE.test(text.slice(0, 80)) || readingsOf(text, settings).length > 0,
-    )
-    if (values.length * 2 >= sample.length || type !== null)
-      notices.push(...noticesOf(name, column, files.length))
-  }
-  if (converted.size > 0) await replaceColumns(read, converted, context)
-  // Any changed file can change a reading, so the rows of the other files cannot be kept.
-  const { parts: _, ...whole } = read
-  const kept = read.notices.filter(
-    ({ column, kind }) => !(converted.has(column ?? '') && ABOUT_TEXT.test(kind)),
-  )
-  return {
-    ...whole,
-    columns: read.columns.map(({ name, type }) => ({
-      name,
-      type: converted.get(name)?.type ?? type,
-    })),
-    notices: [...kept, ...notices],
-    resume: canResume ? read.resume : null,
-  }
+function isOrdinary(sample: readonly string[], settings: TableSettings): boolean {
+  const cells = sample.filter((cell) => cell.trim() !== '' && !isMissingMark(cell))
+  if (cells.length < TELLING_CELLS_MIN) return false
+  if (cells.every((cell) => /^\d+$/.test(cell)) && cells.some((cell) => /^0\d/.test(cell)))
+    return true
+  // The names of months in all languages take a while to load, so try the cheaper test first.
+  const figures = cells.filter((cell) => /\p{Nd}|^(?:true|false)$/iu.test(cell))
+  const areFew = (some: readonly string[]): boolean => some.length * 4 < cells.length
+  return areFew(figures) || areFew(figures.filter((cell) => readingsOf(cell, settings).length > 0))
 }
 
-/** Yields cells until the column is refused. They are sorted, so that all nodes report the same. */
-async function* distinctCells(
-  cell: string,
-  column: ColumnConversion,
-  { connection, target, signal }: ReadContext,
-): AsyncGenerator<string[]> {
-  const isRefused = (): boolean => column.refusal !== null
-  if (isRefused()) return
-  const sql = `SELECT DISTINCT to_json(${cell})::VARCHAR FROM ${target} WHERE ${cell} IS NOT NULL ORDER BY 1`
+/**
+ * Adds the cells of a column to its counts, in an order that is the same at all nodes. While all
+ * have a reading, it also writes their values for `convertedRows`.
+ */
+export async function countColumn(
+  counts: ColumnCounts,
+  at: number,
+  name: string,
+  { connection, target, settings, scratchDir, signal }: ReadContext,
+): Promise<void> {
+  const cell = sqlIdentifier(name)
+  const sql = `SELECT to_json(list_value(${cell}))::VARCHAR, count(*)::VARCHAR FROM ${target}
+    WHERE ${cell} IS NOT NULL GROUP BY ${cell} ORDER BY ${cell}`
+  await appendFile(valuesPath(scratchDir, at), '')
   for await (const chunk of streamStrings(connection, sql)) {
     signal.throwIfAborted()
-    // The connection takes no other query until the result is drained.
-    if (!isRefused()) yield chunk.map(([json]) => JSON.parse(String(json)) as string)
+    const lines = chunk.map(([json, rows]) => {
+      const [text = ''] = JSON.parse(String(json)) as string[]
+      const readings = countCell(counts, text, Number(rows), settings)
+      const value = readings[0]?.value
+      if (readings.every((reading) => reading.value === value)) return { text, value }
+      return { text, open: Object.fromEntries(readings.map((one) => [keyOf(one), one.value])) }
+    })
+    if (counts.rows.misfits > 0) continue
+    await appendFile(
+      valuesPath(scratchDir, at),
+      lines.map((line) => `${JSON.stringify(line)}\n`).join(''),
+    )
   }
 }
 
-/** Keeps the order of the rows. A cell that its file of values lacks fails the read. */
-async function replaceColumns(
-  { columns }: ReadTable,
-  converted: ReadonlyMap<string, Converted>,
-  { connection, target }: ReadContext,
-): Promise<void> {
+function valuesPath(scratchDir: string, at: number): string {
+  return join(scratchDir, `converted-${at}.jsonl`)
+}
+
+/** Returns a query of the rows in their order. A cell that its file of values lacks fails it. */
+export function convertedRows(
+  columns: readonly TableColumn[],
+  verdicts: ReadonlyMap<string, ColumnVerdict>,
+  { target, scratchDir }: ReadContext,
+): string {
   const joins: string[] = []
   const values = columns.map(({ name }, at) => {
-    const found = converted.get(name)
-    if (found === undefined) return `t.c${at} AS ${sqlIdentifier(name)}`
-    joins.push(`LEFT JOIN read_ndjson(${sqlPath(found.path)}, hive_partitioning = false,
-      columns = {text: 'VARCHAR', value: 'VARCHAR'}) v${at} ON v${at}.text = t.c${at}`)
+    const { converted } = verdicts.get(name) ?? {}
+    if (converted === undefined) return `t.c${at} AS ${sqlIdentifier(name)}`
+    joins.push(`LEFT JOIN read_ndjson(${sqlPath(valuesPath(scratchDir, at))}, hive_partitioning = false,
+      columns = {text: 'VARCHAR', value: 'VARCHAR', open: 'MAP(VARCHAR, VARCHAR)'}) v${at} ON v${at}.text = t.c${at}`)
+    const value = `coalesce(v${at}.value, v${at}.open[${sqlString(converted.key)}])`
     return `CASE WHEN t.c${at} IS DISTINCT FROM v${at}.text THEN error('a cell was not converted')
-      ELSE CAST(v${at}.value AS ${found.type}) END AS ${sqlIdentifier(name)}`
+      ELSE CAST(${value} AS ${converted.type}) END AS ${sqlIdentifier(name)}`
   })
-  await runStatement(
-    connection,
-    `CREATE OR REPLACE TABLE ${target} AS SELECT ${values.join(', ')}
-     FROM (SELECT row_number() OVER (), * FROM ${target})
-       t(place, ${columns.map((_, at) => `c${at}`).join(', ')})
-     ${joins.join(' ')} ORDER BY t.place`,
-  )
-}
-
-function noticesOf(
-  column: string,
-  { refusal, example, openCell, marks }: ColumnConversion,
-  files: number,
-): TableNotice[] {
-  const notice = (kind: string, text: string, nextStep: string): TableNotice => {
-    return { kind, message: `Column ${column} ${text}.`, nextStep, file: null, line: null, column }
-  }
-  const keep = `To keep the cells as text, set types.${column} of the table to VARCHAR.`
-  const settle = 'Set decimal or dateFormat of the table if that decides it, or correct the cells.'
-  if (refusal !== null)
-    return [
-      notice('not-converted', `stays text despite convertText: ${refusal}`, `${settle} ${keep}`),
-    ]
-  if (example === null) return []
-  const { kind, unit = '', cell, value } = example
-  const detail =
-    kind === 'months' || kind === 'quarters'
-      ? ', each as its first day'
-      : unit && ` without the unit "${unit}"`
-  const notices = [
-    notice('converted-text', `was read as ${kind}${detail}: "${cell}" is ${value}`, keep),
-    ...marksNotices(column, [...marks].sort(), false),
-  ]
-  if (files === 1 || openCell === null) return notices
-  const open = `has cells with two readings, such as "${openCell}": all its files were taken to have one format`
-  const doubt = notice(kind === 'numbers' ? 'ambiguous-numbers' : 'ambiguous-dates', open, settle)
-  return [...notices, { ...doubt, isDoubt: true }]
+  return `SELECT ${values.join(', ')} FROM (SELECT row_number() OVER (), * FROM ${target})
+    t(place, ${columns.map((_, at) => `c${at}`).join(', ')}) ${joins.join(' ')} ORDER BY t.place`
 }

@@ -7,7 +7,7 @@ import type { CellReading } from './cell-readings.ts'
 const CURRENCY = `[A-Z]{0,3}\\p{Sc}[A-Z]{0,2}`
 const PREFIX = `(?:${CURRENCY}|%) ?|(?:${[...CURRENCY_CODES].join('|')}|kr\\.?|Rs\\.?|Rp)(?: |(?=-.*\\.))`
 const QUANTITY = new RegExp(
-  `^([-+]?)(${PREFIX})?([-+]?)([.,]?\\d(?:[\\d.,'’ ]*\\d)?)( ?)(${CURRENCY}|[%‰]|°[CF]?|\\p{L}[\\p{L}\\p{M}/²³]*\\.?)?$`,
+  `^([-+]?) ?(${PREFIX})?([-+]?)([.,]?\\d(?:[\\d.,'’ ]*\\d)?)( ?)(${CURRENCY}|[%‰]|°[CF]?|\\p{L}[\\p{L}\\p{M}/²³]*\\.?)?$`,
   'u',
 )
 /** Other letters that touch a number make it a code, such as 12A or 4th. */
@@ -33,7 +33,10 @@ const DIGITS = { '.': digitsWith('.', ",'’ "), ',': digitsWith(',', ".'’ ") 
 
 export function numberReadings(cell: string, decimal?: DecimalSign): CellReading[] {
   if (cell.includes('(') && !mayBracketsNegate(cell)) return []
-  const signed = cell.replace(/^'(?!\d\d$)/, '').replace(/^([^\d(]*)\((.*)\)$/, '-$1$2')
+  const signed = cell
+    .replace(/^'(?!\d\d$)/, '')
+    .replace(/^([^\d(]*)\((.*)\)$/, '-$1$2')
+    .replace(/^(.*[.,]\d+)-$/, '-$1')
   const [, before = '', prefix = '', after = '', digits, gap, suffix = ''] =
     QUANTITY.exec(signed) ?? []
   if (digits === undefined || (before !== '' && after !== '')) return []

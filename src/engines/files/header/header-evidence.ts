@@ -61,6 +61,14 @@ export function judgeHeader(
   return hasIndex || standingOut.some((cell) => WORD_FIRST.test(cell)) ? 'names' : 'unsure'
 }
 
+/** Whether half of a row's cells, and at least two, stand out from other rows as names. */
+export function namesColumns(cells: Cells, others: readonly TextRow[]): boolean {
+  const signs = signsOf(cells, others)
+  const names = signs.filter((sign) => WEIGHTS[sign] > 0).length
+  const filled = cells.filter((cell) => cell.trim() !== '').length
+  return names >= Math.max(2, filled / 2) && signs.every((sign) => WEIGHTS[sign] >= 0)
+}
+
 /** Counts the titles above a row that has more evidence of being the header than any of them. */
 export function countTextTitles(rows: readonly TextRow[]): number {
   const top = rows.slice(0, Math.min(TITLES_MAX + 1, rows.length - 1))

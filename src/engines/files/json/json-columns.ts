@@ -23,6 +23,7 @@ import {
   type Leaf,
   leavesOf,
 } from './json-types.ts'
+import { isRefusal } from '../verdicts.ts'
 
 /** UUIDs are read as strings first, so that a column of texts keeps their capitals. */
 const UUID: CellFormat = {
@@ -92,7 +93,7 @@ export async function settleTypes(context: SettleContext): Promise<SettledTypes>
       leaf.type === 'JSON' &&
       typed.type === 'VARCHAR' &&
       configuredType(column, settings) === null &&
-      !typed.notices.some(({ isDoubt }) => isDoubt === true)
+      !typed.notices.some(isRefusal)
     const mixed = isSilentMixture ? await mixtureNotices(connection, leaf) : []
     notices.push(
       ...(mixed.length > 0 ? mixed.map((notice) => aboutLeaf(notice, leaf)) : typed.notices),
@@ -132,7 +133,7 @@ export function typeLeaf(
   const { columns, notices } = typeColumns([label], [evidence], own, '.')
   const isQuoted = type === null && evidence?.formats?.includes('any number') === true
   const reason = `Column ${label} stays text: ${QUOTED_NUMBERS}`
-  const quoted = { kind: 'kept-as-text', message: reason, isDoubt: false }
+  const quoted = { kind: 'kept-as-text', message: reason }
   return {
     ...(columns[0] as TypedColumn),
     notices: notices.map((notice) =>

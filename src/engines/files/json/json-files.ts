@@ -3,13 +3,13 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import duckdb from '@duckdb/node-bindings'
 import { anySignal } from '../../../base/any-signal.ts'
-import type { TableNotice, TableSettings } from '../../file-tables.ts'
+import type { TableNotice } from '../../file-tables.ts'
 import { interruptible } from '../../duckdb/connections/interruptible.ts'
 import { strings } from '../../duckdb/raw-database.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import { withPartitions } from '../columns/partition-columns.ts'
 import { readBytes } from '../file-bytes.ts'
-import { fileError } from '../file-error.ts'
+import { fileError, incompleteLine } from '../file-error.ts'
 import { findFault } from './json-check.ts'
 import { type LeafEvidence, type SettledTypes, settleTypes } from './json-columns.ts'
 import { type JsonFacts, JsonSurvey } from './json-facts.ts'
@@ -27,7 +27,6 @@ import { fingerprint } from '../fingerprint.ts'
 
 /** Bytes that are scanned before DuckDB starts, because values nested too deeply crash it. */
 const AHEAD_BYTES = 64 * 2 ** 20
-const LEGACY_ENCODING = 'windows-1252'
 
 export const readJsonFiles: ReadFiles = withPartitions(async (files, context) => {
   const { connection, target, scratchDir, settings } = context
@@ -49,7 +48,7 @@ export const readJsonFiles: ReadFiles = withPartitions(async (files, context) =>
     columns: described.map(([name = '', type = '']) => ({ name, type })),
     rows: Number(rows),
     encodings: [...new Set(facts.map(({ input }) => input.encoding))],
-    notices: [...facts.flatMap((each) => fileNotices(each, settings)), ...notices],
+    notices: [...facts.flatMap((each) => cutNotices(each, context)), ...notices],
     resume: await resumeOf(facts, leaves),
     // Only the table of a folder can get further files.
     ...(files[0]?.name.includes('/') === true
@@ -125,7 +124,12 @@ async function importFiles(
     const readable = survey.facts.map(async ({ input, isUtf8 }, index) =>
       isUtf8
         ? input
-        : await convertInput(input.file, join(scratchDir, `${index}-8.json`), LEGACY_ENCODING),
+        : await convertInput(
+            input.file,
+            join(scratchDir, `${index}-8.json`),
+            'utf-8',
+            context.settings,
+          ),
     )
     return await importFiles(await Promise.all(readable), context)
   }
@@ -210,34 +214,9 @@ async function finishImport(imported: ImportedFiles, context: ReadContext): Prom
   return { ...settled, notices: [...nonRecords, ...quoted, ...settled.notices] }
 }
 
-function fileNotices({ input, scan }: JsonFacts, { encoding }: TableSettings): TableNotice[] {
-  const { name } = input.file
-  const notice = { file: name, line: null, column: null }
-  return [
-    ...(input.isCut
-      ? [
-          {
-            ...notice,
-            kind: 'incomplete-line',
-            message: `The last line of ${name} is not complete yet and was left out.`,
-            nextStep: 'Complete or remove the line, unless a program is still writing it.',
-            isDoubt: true,
-            line: scan.lineEnds + 1,
-          },
-        ]
-      : []),
-    ...(encoding === undefined && input.encoding === LEGACY_ENCODING
-      ? [
-          {
-            ...notice,
-            kind: 'assumed-encoding',
-            message: `${name} is not UTF-8 and was read as ${LEGACY_ENCODING}.`,
-            nextStep: 'If letters look wrong, set encoding of the table.',
-            isDoubt: true,
-          },
-        ]
-      : []),
-  ]
+function cutNotices({ input, scan }: JsonFacts, { isLog }: ReadContext): TableNotice[] {
+  const { file, isCut } = input
+  return isCut ? [incompleteLine(file.name, scan.lineEnds + 1, isLog?.(file.path) === true)] : []
 }
 
 /** The state that a later read needs to resume at the end of a file of JSON lines. */

@@ -12,7 +12,8 @@ import { strings } from '../../duckdb/raw-database.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import { isCompressed, readBytes, SMALL_BYTES } from '../file-bytes.ts'
 import type { SourceFile } from '../types.ts'
-import { createDecoder, encodingOfStart } from '../../../base/files/text-encoding.ts'
+import { encodingOf, isUndecodable, refusesDamage, undecodableError } from '../file-encoding.ts'
+import { createDecoder, markedEncoding } from '../../../base/files/text-encoding.ts'
 
 export interface JsonInput {
   readonly file: SourceFile
@@ -38,8 +39,9 @@ export async function openJsonInput(
   settings: TableSettings,
 ): Promise<JsonInput> {
   const head = await firstBytes(file.path)
-  const encoding = settings.encoding ?? markedEncoding(head)
-  if (encoding !== null) return await convertInput(file, copyPath, encoding)
+  const encoding = encodingOf(head, file.name, settings)
+  if (encoding !== 'utf-8' || markedEncoding(head) !== undefined)
+    return await convertInput(file, copyPath, encoding, settings)
   const [firstLine = '', ...others] = head.toString('latin1').trimStart().split('\n', 2)
   const isArray = firstLine.startsWith('[')
   const isLines = !isCompressed(file.path) && !isArray
@@ -53,13 +55,14 @@ export async function openJsonInput(
   return { ...input, path, isCut: true }
 }
 
-/** Writes a copy in UTF-8 without a byte-order mark. */
+/** Writes a copy in UTF-8 without a byte-order mark. @throws MeshError ERR_TABLE_FILE */
 export async function convertInput(
   file: SourceFile,
   copyPath: string,
   encoding: string,
+  settings: TableSettings,
 ): Promise<JsonInput> {
-  const decoder = createDecoder(encoding)
+  const decoder = createDecoder(encoding, { fatal: refusesDamage(settings) })
   const path = await prepareCopyPath(file, copyPath)
   await pipeline(
     readBytes(file.path),
@@ -68,9 +71,10 @@ export async function convertInput(
       yield decoder.decode()
     },
     createWriteStream(path),
-  )
-  const { encoding: name } = decoder
-  return { file, path, encoding: name, mayGrow: false, isLongArray: false, isCut: false }
+  ).catch(async (error: unknown) => {
+    throw isUndecodable(error) ? await undecodableError(file, encoding) : error
+  })
+  return { file, path, encoding, mayGrow: false, isLongArray: false, isCut: false }
 }
 
 export async function rewriteInput(
@@ -100,19 +104,6 @@ function hasPartitions({ partitions }: SourceFile): boolean {
 async function firstBytes(path: string): Promise<Buffer> {
   for await (const chunk of readBytes(path)) return chunk
   return Buffer.alloc(0)
-}
-
-/**
- * Detects the encoding by the byte-order mark, or by the zeros around the first character. Returns
- * null for UTF-8 without a mark.
- */
-function markedEncoding(head: Buffer): string | null {
-  const [first, second] = head
-  const found = encodingOfStart(head)
-  if (found !== null) return found
-  if (first !== 0 && second === 0) return 'utf-16le'
-  if (first === 0) return 'utf-16be'
-  return null
 }
 
 /**

@@ -9,6 +9,7 @@ import { runStatement, strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import type { TableSettings } from '../../file-tables.ts'
 import { mergeEvidence } from '../columns/column-evidence.ts'
+import { incompleteLine } from '../file-error.ts'
 import { type LeafEvidence, typeLeaf } from './json-columns.ts'
 import { readJsonFiles, type JsonResume, resumeJson } from './json-files.ts'
 import { columnShapes, type Leaf, leavesOf } from './json-types.ts'
@@ -44,10 +45,7 @@ export const appendJsonFile: AppendFile = async (file, before, context) => {
     notices: [
       ...added.notices
         .filter(({ kind }) => kind === 'incomplete-line')
-        .map((notice) => ({
-          ...notice,
-          line: notice.line === null ? null : old.lines + notice.line,
-        })),
+        .map(() => incompleteLine(file.name, old.lines + lines + 1, true)),
       ...before.notices.filter(({ kind }) => kind !== 'incomplete-line'),
     ],
     resume: await resumeJson(file, { bytes: old.bytes + bytes, lines: old.lines + lines, leaves }),

@@ -69,9 +69,7 @@ export async function mixtureNotices(
   const rarest = kinds[0]?.[0] ?? ''
   const notice = strayNotice(leaf.label, [rarest])
   const message = `${notice.message} Their JSON type differs from that of the others.`
-  // Numbers warn when they are sorted. Among booleans, a test for equality can already miss rows.
-  const hasBooleans = kinds.some(([least]) => least === 'true' || least === 'false')
-  return [{ ...notice, message, ...(hasBooleans && { isDoubt: true }) }]
+  return [{ ...notice, message }]
 }
 
 /** Whether a DOUBLE or a mixture may have rounded an integer. */
@@ -155,7 +153,7 @@ export async function numberConversion(
       type,
       value: (cell) => `CASE WHEN NOT ${isMissing(text(cell))} THEN ${text(cell)} END`,
     },
-    notices: marksNotices(leaf.label, await firstColumn(connection, marks), false),
+    notices: marksNotices(leaf.label, await firstColumn(connection, marks)),
   }
 }
 

@@ -49,7 +49,6 @@ export async function nonRecordNotices(
       file: null,
       line: null,
       column: 'json',
-      isDoubt: true,
     },
   ]
 }

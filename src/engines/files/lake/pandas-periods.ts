@@ -25,7 +25,7 @@ const MICROSECONDS = new Map(
   }),
 )
 
-/** Reports the columns of periods. With `convertText`, the returned query has their starts. */
+/** Reports the columns of periods. The returned query has their starts, unless settings say no. */
 export async function withPeriods(
   query: string,
   { columns, groups }: ParquetSurvey,
@@ -34,11 +34,14 @@ export async function withPeriods(
   const numbers = columns.filter(
     ({ name, type }) => type === 'BIGINT' && configuredType(name, settings) === null,
   )
-  // A conversion needs the metadata of all files. For a doubt, one file of each schema will do.
-  const asked = groups.flatMap(({ files }) =>
-    settings.convertText === true ? files : files.slice(0, 1),
-  )
-  const periods = numbers.length === 0 ? [] : await periodsOf(connection, asked)
+  // One file of each schema shows whether there are periods. A conversion needs all files.
+  const firsts = groups.flatMap(({ files }) => files.slice(0, 1))
+  const hasPeriods = numbers.length > 0 && (await periodsOf(connection, firsts)).length > 0
+  const all = groups.flatMap(({ files }) => files)
+  const periods = hasPeriods ? await periodsOf(connection, all) : []
+  const keepsNumbers =
+    settings.convertText === false ||
+    (settings.convertText === undefined && settings.accept?.includes('periods-as-numbers') === true)
   const starts: string[] = []
   const notices = numbers.flatMap(({ name }): TableNotice[] => {
     const isSame = (other = ''): boolean => other.toLowerCase() === name.toLowerCase()
@@ -48,10 +51,10 @@ export async function withPeriods(
     const found = `Column ${name} has the pandas type ${[...new Set(types)].sort().join(' or ')}`
     const doubt = (rest: string, nextStep: string): TableNotice[] => {
       const message = `${found}, and its numbers count periods since 1970.${rest}`
-      return [{ ...about, kind: 'periods-as-numbers', message, nextStep, isDoubt: true }]
+      return [{ ...about, kind: 'periods-as-numbers', message, nextStep, isDoubt: !keepsNumbers }]
     }
-    if (settings.convertText !== true)
-      return doubt('', 'Set convertText: true for the database to read the start of each period.')
+    if (keepsNumbers)
+      return doubt('', 'Set convertText: true for the table to read the start of each period.')
     const holders = groups.flatMap(({ shapes, files }) =>
       shapes.some((shape) => isSame(shape.name)) ? files : [],
     )

@@ -20,7 +20,6 @@ export function wideDecimalNotices({ groups }: ParquetSurvey): TableNotice[] {
     file: file?.name ?? null,
     line: null,
     column,
-    isDoubt: true,
   }))
 }
 

@@ -28,8 +28,6 @@ export class LiveTable {
   failure: Failure | null = null
   /** Doubts about the files that a program was still writing at the last refresh. */
   unfinished: readonly TableNotice[] = []
-  /** Counts the refreshes that have found such files. */
-  unfinishedRefreshes = 0
   /** The running refresh. Never rejects. */
   refreshing: Promise<void> | null = null
   refreshingSinceMs: number | null = null
@@ -169,7 +167,7 @@ export class LiveTable {
     return record === null || !this.isCurrent(Date.now(), 'columns') ? null : tableDigest(record)
   }
 
-  /** The notices of one state of the table. Those that are doubts become warnings of queries. */
+  /** The notices of one state of the table. Those that are doubts fail queries. */
   noticesOf(record: TableRecord | null): TableNotice[] {
     const read = record === null ? [] : [...record.notices, ...typesOfMissingColumns(record)]
     return [...this.unfinished, ...read, ...(this.#files?.passedOver ?? [])]

@@ -15,8 +15,6 @@ import type { EngineFailure } from '../../duckdb/sql-error.ts'
 import type { TableReferences } from '../../duckdb/statements/table-references.ts'
 import { ALL_TABLES } from '../table-options.ts'
 import { CacheSpace } from '../cache/cache-space.ts'
-import { JudgedTable } from '../doubts/judged-table.ts'
-import { remedyForText, withTextNotices } from '../doubts/text-doubts.ts'
 import { statOf } from './file-stat.ts'
 import { LiveTable } from './live-table.ts'
 import type { WriterSearch } from './open-writers.ts'
@@ -29,7 +27,8 @@ import { TableRefresher } from './table-refresher.ts'
 import type { TableRecord } from '../cache/table-record.ts'
 import type { Store } from '../cache/table-store.ts'
 import { HeldTables } from './held-tables.ts'
-import type { TableDoubts } from './table-doubts.ts'
+import { type TableDoubts, whereSettingsGo } from './table-doubts.ts'
+import { concerns } from '../verdicts.ts'
 
 export interface LiveTablesDeps {
   readonly database: string
@@ -57,6 +56,7 @@ const WAIT_MS_MAX = 1000
 const GONE_MAX = 1000
 const POLL_MS = 100
 const NAMES_SHOWN = 10
+const KEPT_AS_TEXT = /^(?:kept-as|stray)-text$/
 /** Files changed within this time may change again without a trace. */
 const VERSION_SETTLED_MS = 100
 
@@ -107,6 +107,7 @@ export class LiveTables {
     }, signal)
     try {
       this.#check(references, this.#tables)
+      held.check(references)
       return held
     } catch (error) {
       held.release()
@@ -124,6 +125,7 @@ export class LiveTables {
       held,
       check: (references) => {
         this.#check(references, failures)
+        held.check(references)
       },
     }
   }
@@ -210,19 +212,15 @@ export class LiveTables {
     return passed === null ? step : `${passed} ${step}`
   }
 
-  /** Names the remedy when a statement has taken text for numbers or dates. */
-  async remedyForText(
-    message: string,
-    { read, columns }: TableReferences,
-    statements: unknown,
-    signal: AbortSignal,
-  ): Promise<string | null> {
-    const tables = read.flatMap((name) => {
-      const table = this.#tables.get(name)
-      return table?.record ? this.#judged(table, table.record, signal) : []
-    })
-    const remedy = await remedyForText(message, tables, columns, statements)
-    return remedy && this.#deps.doubts.withPlace(remedy.table, remedy.step)
+  /** Says why a column is text, for a statement that has taken text for numbers or dates. */
+  remedyForText({ read, columns }: TableReferences): string | undefined {
+    return read.flatMap((table) =>
+      (this.#tables.get(table)?.record?.notices ?? [])
+        .filter((notice) => KEPT_AS_TEXT.test(notice.kind) && concerns(notice, columns))
+        .map(({ message, nextStep }) =>
+          [message, nextStep, whereSettingsGo(this.#deps.database, table)].join(' '),
+        ),
+    )[0]
   }
 
   #fileError(file: string): MeshError {
@@ -277,7 +275,7 @@ export class LiveTables {
   #warnOfIdleSettings(listed: ReadonlyMap<string, TableFiles>): void {
     const { settings, database, log } = this.#deps
     for (const table of Object.keys(settings))
-      if (!listed.has(table) && !(table === ALL_TABLES && settings[table]?.convertText === true))
+      if (!listed.has(table) && table !== ALL_TABLES)
         log.warn(
           { database, table },
           `The settings of ${database}.${table} have no effect: there is no such table.`,
@@ -289,36 +287,11 @@ export class LiveTables {
     await this.#list()
     const tables = this.#all().filter(({ files }) => files !== null)
     for (const table of tables) this.#refresher.checks.hash(table)
-    const reports: TableReport[] = []
-    for (const table of tables.sort((a, b) => (a.name < b.name ? -1 : 1))) {
-      const report = await this.#report(table)
-      reports.push({ ...report, notices: this.#deps.doubts.judge(table.name, report.notices) })
-    }
+    const reports = tables
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
+      .map((table) => table.report())
+      .map((one) => ({ ...one, notices: this.#deps.doubts.judge(one.name, one.notices) }))
     return withPassedOver(reports, this.#deps.listing.passedOver)
-  }
-
-  async #report(table: LiveTable): Promise<TableReport> {
-    const report = table.report()
-    const { record } = table
-    if (record === null || report.state !== 'ready') return report
-    const { signal } = this.#closing
-    try {
-      return {
-        ...report,
-        notices: await withTextNotices(report.notices, this.#judged(table, record, signal)),
-      }
-    } catch (error) {
-      if (signal.aborted) throw closedError()
-      if (isSettled(table, record)) throw error
-      // The table was replaced meanwhile, and may have lost a column.
-      return table.report()
-    }
-  }
-
-  #judged(table: LiveTable, record: TableRecord, signal: AbortSignal): JudgedTable {
-    const isInPlace = isReadInPlace(table.files?.format)
-    const state = { name: table.name, record, isInPlace, isSeen: () => isSettled(table, record) }
-    return new JudgedTable(state, (work) => this.#deps.store.read(signal, work))
   }
 
   /** Tables that no query has needed have no digest yet. */
@@ -348,17 +321,15 @@ export class LiveTables {
       return null
     const hash = createHash('sha256')
     const wallMs = Date.now()
-    for (const { name, paths, unfinished, unfinishedRefreshes } of this.#all()) {
+    for (const { name, paths, unfinished } of this.#all()) {
       if (unfinished.length > 0) return null
-      // A cached result with the warning about a write must not outlive that write.
-      if (unfinishedRefreshes > 0) hash.update(`${unfinishedRefreshes}/`)
       for (const path of paths) {
         const stat = statOf(path)
         if (stat === null || isYoung(stat, wallMs, VERSION_SETTLED_MS)) return null
         hash.update(`${name}/${stat.ino}/${stat.size}/${stat.mtimeMs}/${stat.ctimeMs}/`)
       }
     }
-    // Cached results carry the warnings about these files.
+    // These files may fail a query whose result is cached.
     for (const { passedOver = [] } of this.#listed.values())
       for (const { message } of passedOver) hash.update(message)
     return hash.digest('base64url')
@@ -368,10 +339,6 @@ export class LiveTables {
     this.#closing.abort()
     await this.#refresher.close()
   }
-}
-
-function isSettled(table: LiveTable, record: TableRecord): boolean {
-  return table.record === record && table.refreshing === null
 }
 
 /** Whether a refresh has left rows or an error for a table whose files are still being written. */

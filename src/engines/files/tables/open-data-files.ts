@@ -17,7 +17,7 @@ import { watchWriters } from './open-writers.ts'
 import { type Listing, SheetTables } from './sheet-tables.ts'
 import { formatOf, stemOf, tableName, type TableFiles } from './table-files.ts'
 import { TableDoubts } from './table-doubts.ts'
-import { readingSettings, settingsByTable } from './table-settings.ts'
+import { settingsByTable } from './table-settings.ts'
 import { TableStore } from '../cache/table-store.ts'
 
 export interface DataFiles {
@@ -28,6 +28,8 @@ export interface DataFiles {
   readonly realPath: string
   /** The tables of a folder, instead of those that its files would make. */
   readonly listing?: Listing
+  /** False if the caller finds the doubts in the reports, and refuses them itself. */
+  readonly refusesDoubts?: boolean
 }
 
 export interface OpenDataFiles {
@@ -38,7 +40,7 @@ export interface OpenDataFiles {
 /** @throws MeshError ERR_DATABASE_PATH; the engine's own error */
 export async function openDataFiles(
   options: DuckDbOptions,
-  { kind, path, realPath, listing: fixed }: DataFiles,
+  { kind, path, realPath, listing: fixed, refusesDoubts = true }: DataFiles,
 ): Promise<OpenDataFiles> {
   const { database, log, isFollowed = false } = options
   const spillDir = await spillFolder(options)
@@ -50,8 +52,7 @@ export async function openDataFiles(
       ...(kind === 'folder' ? [realPath] : []),
       scratchDir,
     ])
-    const given = settingsByTable(options.tables ?? {})
-    const settings = readingSettings(given)
+    const settings = settingsByTable(options.tables ?? {})
     const store = new TableStore(cache.instance, scratchDir)
     const root = kind === 'folder' ? realPath : dirname(realPath)
     const listing =
@@ -61,7 +62,7 @@ export async function openDataFiles(
       root,
       listing: new SheetTables(listing, root),
       settings,
-      doubts: new TableDoubts(database, given),
+      doubts: new TableDoubts(database, settings, refusesDoubts),
       cachePath: cache.path,
       cacheBytesMax: options.cacheBytesMax ?? null,
       serveStaleMs: options.serveStaleMs ?? null,

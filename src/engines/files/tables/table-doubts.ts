@@ -1,54 +1,54 @@
-/** Decides which notices of a table are open doubts, and turns those into warnings of a query. */
-import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
-import type { TableNotice, TableSettings } from '../../file-tables.ts'
-import { TEXT_KINDS } from '../doubts/text-notices.ts'
+/** Applies the verdicts and the settings to the notices of a table. */
+import { doubtError } from '../../../query-protocol/core/warnings.ts'
+import type { TableNotice } from '../../file-tables.ts'
+import { concerns, isRefusal, verdictOn } from '../verdicts.ts'
+import { type SettingsByTable, settingsOfTable } from './table-settings.ts'
 
 export class TableDoubts {
   readonly #database: string
-  readonly #settings: ReadonlyMap<string, Pick<TableSettings, 'accept'>>
+  readonly #settings: SettingsByTable
+  readonly #refuses: boolean
 
-  constructor(database: string, settings: Readonly<Record<string, Pick<TableSettings, 'accept'>>>) {
+  /** @param refuses false if the caller reads the reports, and refuses the doubts itself */
+  constructor(database: string, settings: SettingsByTable, refuses: boolean) {
     this.#database = database
-    this.#settings = new Map(Object.entries(settings))
+    this.#settings = settings
+    this.#refuses = refuses
   }
 
-  /** The notices as reports show them: an accepted one is no doubt. */
+  /** Returns the notices as reports show them: `isDoubt` marks those that fail queries. */
   judge(table: string, notices: readonly TableNotice[]): TableNotice[] {
-    return notices.map((notice) => {
-      if (notice.isDoubt !== true) return notice
-      return this.#isOpen(table, notice)
-        ? { ...notice, nextStep: this.#nextStep(table, notice) }
-        : { ...notice, isDoubt: false }
+    const { accept = [], strict = false } = settingsOfTable(this.#settings, table)
+    return notices.flatMap((notice): TableNotice[] => {
+      const verdict = verdictOn(notice)
+      if (verdict === null) return [notice]
+      if (verdict === 'read') return []
+      if (accept.includes(notice.kind) || !(strict || isRefusal(notice)))
+        return [{ ...notice, isDoubt: false }]
+      const lift = `If the table is right as it is, set accept: [${notice.kind}].`
+      const steps = [notice.nextStep ?? '', lift, whereSettingsGo(this.#database, table)]
+      return [{ ...notice, isDoubt: true, nextStep: steps.join(' ').trim() }]
     })
   }
 
-  warnings(table: string, notices: readonly TableNotice[]): QueryWarning[] {
-    return notices
-      .filter((notice) => this.#isOpen(table, notice))
-      .map((notice) => {
-        const { kind, message, file, line, column } = notice
-        return { table, kind, message, nextStep: this.#nextStep(table, notice), file, line, column }
-      })
-  }
-
-  /** Adds to a next step where the settings of a table go. */
-  withPlace(table: string, step: string): string {
-    return `${step} ${whereSettingsGo(this.#database, table)}`
+  /**
+   * @param file the table's only file, for the error
+   * @throws MeshError ERR_TABLE_FILE if a doubt concerns a query with these columns
+   */
+  check(
+    table: string,
+    file: string | undefined,
+    notices: readonly TableNotice[],
+    columns?: ReadonlySet<string>,
+  ): void {
+    const [first, ...others] = this.judge(table, this.#refuses ? notices : [])
+      .filter((notice) => notice.isDoubt === true && concerns(notice, columns))
+      .map((notice) => ({ ...notice, table, file: notice.file ?? file ?? null }))
+    if (first !== undefined) throw doubtError(first, others)
   }
 
   accepts(table: string, kind: string): boolean {
-    const kinds = TEXT_KINDS.includes(kind) ? TEXT_KINDS : [kind]
-    const { accept = [] } = this.#settings.get(table) ?? {}
-    return kinds.some((same) => accept.includes(same))
-  }
-
-  #isOpen(table: string, { isDoubt, kind }: TableNotice): boolean {
-    return isDoubt === true && !this.accepts(table, kind)
-  }
-
-  #nextStep(table: string, { kind, nextStep }: TableNotice): string {
-    const accept = this.withPlace(table, `If the table is right as it is, set accept: [${kind}].`)
-    return nextStep === null ? accept : `${nextStep} ${accept}`
+    return this.#settings[table]?.accept?.includes(kind) === true
   }
 }
 

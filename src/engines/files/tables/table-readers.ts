@@ -4,18 +4,11 @@ import { readJsonFiles } from '../json/json-files.ts'
 import { appendJsonFile } from '../json/json-lines.ts'
 import { updateJsonFiles } from '../json/json-update.ts'
 import { readTextFiles, updateTextFiles } from '../text/read-text.ts'
-import type { AppendFile, ReadFiles, UpdateFiles } from '../types.ts'
+import { converting } from '../conversion/converting-reader.ts'
+import type { Reader, ReadFiles } from '../types.ts'
 import { viewParquet } from '../lake/parquet-view.ts'
 import { withPartitions } from '../columns/partition-columns.ts'
 import type { TableFormat } from './table-files.ts'
-
-interface Reader {
-  readonly read: ReadFiles
-  /** Null for formats that can only be read again in full. */
-  readonly append: AppendFile | null
-  /** Absent for formats that read all files again when one changes. */
-  readonly update?: UpdateFiles
-}
 
 /** Imports the workbook library on first use, because loading it would slow the engine's start. */
 const readWorkbooks: ReadFiles = async (files, context) =>
@@ -25,19 +18,10 @@ const readWorkbooks: ReadFiles = async (files, context) =>
 const viewDelta: ReadFiles = async (files, context) =>
   (await import('../lake/delta-view.ts')).viewDelta(files, context)
 
-/** Adds the setting `convertText` to a reader. Its code loads only for tables that have it. */
-function converting(read: ReadFiles): ReadFiles {
-  return async (files, context) => {
-    const table = await read(files, context)
-    if (context.settings.convertText !== true) return table
-    return (await import('../conversion/convert-text.ts')).convertText(files, table, context)
-  }
-}
-
 export const READERS: Readonly<Record<TableFormat, Reader>> = {
-  text: { read: converting(readTextFiles), append: appendTextFile, update: updateTextFiles },
-  json: { read: converting(readJsonFiles), append: appendJsonFile, update: updateJsonFiles },
-  workbook: { read: converting(withPartitions(readWorkbooks)), append: null },
+  text: converting({ read: readTextFiles, append: appendTextFile, update: updateTextFiles }),
+  json: converting({ read: readJsonFiles, append: appendJsonFile, update: updateJsonFiles }),
+  workbook: converting({ read: withPartitions(readWorkbooks), append: null }),
   parquet: { read: viewParquet, append: null },
   delta: { read: viewDelta, append: null },
 }

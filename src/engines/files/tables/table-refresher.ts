@@ -10,7 +10,6 @@ import {
 } from '../../duckdb/connections/engine-threads.ts'
 import type { CacheSpace } from '../cache/cache-space.ts'
 import { type ContentSums, hasContent, sumContent, wholeBlocks } from '../cache/content-sums.ts'
-import { handleAppended } from '../doubts/judged-table.ts'
 import { isAppendedTo, isOnlyTouched } from './file-growth.ts'
 import { type FileStat, isSameStat, statOf } from './file-stat.ts'
 import { TableChecks } from './table-checks.ts'
@@ -123,10 +122,7 @@ export class TableRefresher {
         found = null
         if (files.problem !== null) throw tableError(files.problem)
         const settled = (found = await this.#settle(table, { files, paths }))
-        if (settled.unfinished.length > 0) {
-          table.unfinished = settled.unfinished
-          table.unfinishedRefreshes++
-        }
+        if (settled.unfinished.length > 0) table.unfinished = settled.unfinished
         if (settled.keepsRows) break
         const read = (): Promise<boolean> => this.#read(table, files, settled, reads)
         if (await this.#threads.run(signal, () => engineThreads.run(signal, read))) break
@@ -229,7 +225,6 @@ export class TableRefresher {
       return (table.incoming = recordOf(made, content))
     })
     if (appended === null) return false
-    handleAppended(growth.record, appended)
     table.record = appended
     return true
   }
@@ -310,13 +305,18 @@ export class TableRefresher {
   }
 
   #request(table: LiveTable, files: TableFiles): ReadRequest {
-    const { root, settings } = this.#deps
+    const { root, settings, writes } = this.#deps
     return {
       table: table.name,
       format: files.format,
       files: files.files.map((file) => ({ ...file, path: checkedPath(root, file.name) })),
       settings: settingsOfTable(settings, table.name),
       signal: this.#closing.signal,
+      // An open file that does not count as being written is a log.
+      isLog: (path) =>
+        this.#writes.has(table) &&
+        table.unfinished.length === 0 &&
+        writes?.findWriters().files.has(statOf(path)?.ino ?? 0) === true,
       onProgress: (share) => {
         table.progress = share
       },

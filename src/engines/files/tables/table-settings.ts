@@ -19,20 +19,19 @@ export function settingsByTable(settings: SettingsByTable): SettingsByTable {
   )
 }
 
-/** Returns the settings of a table, with `convertText` of the database as its default. */
-export function settingsOfTable(settings: SettingsByTable, table: string): TableSettings {
-  const own = settings[table] ?? {}
-  return settings[ALL_TABLES]?.convertText === true ? { convertText: true, ...own } : own
+/** Accepting one of these kinds asks for the reading that its notice describes. */
+const ACCEPTED_READINGS: Readonly<Record<string, TableSettings>> = {
+  'guessed-encoding': { encoding: 'windows-1252' },
+  'assumed-encoding': { encoding: 'windows-1252' },
+  'dates-as-text': { convertText: false },
+  'stored-as-text': { convertText: false },
 }
 
-/** Leaves out the settings that do not change a table, so that its cache outlives their change. */
-export function readingSettings(settings: SettingsByTable): SettingsByTable {
-  return Object.fromEntries(
-    Object.entries(settings).map(([name, { accept: _accept, strict: _strict, ...reading }]) => [
-      name,
-      reading,
-    ]),
-  )
+/** Returns the settings of a table, with those of the database as their defaults. */
+export function settingsOfTable(settings: SettingsByTable, table: string): TableSettings {
+  const own = settings[table] ?? {}
+  const accepted = own.accept?.map((kind) => ACCEPTED_READINGS[kind]) ?? []
+  return Object.assign({}, ...accepted, settings[ALL_TABLES], own) as TableSettings
 }
 
 /** Letters, digits, spaces, and what DECIMAL(18,3) and VARCHAR[] need. */

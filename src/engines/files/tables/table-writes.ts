@@ -109,12 +109,12 @@ export class TableWrites {
 function noticeOf(file: string, keepsRows: boolean): TableNotice {
   return {
     kind: BEING_WRITTEN,
-    message: `The file is still being written, so the table has ${keepsRows ? 'the rows of an earlier version' : 'only the rows written so far'}.`,
+    message: `The file is still being written, so ${keepsRows ? 'the table has the rows of its last whole version' : 'rows may be missing'}.`,
     nextStep:
       'Try again when the writer has finished. Write exports under a name with a leading dot and rename them, and open logs in append mode.',
     file,
     line: null,
     column: null,
-    isDoubt: true,
+    ...(keepsRows && { isDoubt: false }),
   }
 }

@@ -9,11 +9,19 @@ import { mergeEvidence } from '../columns/column-evidence.ts'
 import { cellNames, csvSource } from './csv-reader.ts'
 import { addEmptyCells } from './empty-cells.ts'
 import { findEvidence } from '../columns/find-evidence.ts'
+import { isUndecodable } from '../file-encoding.ts'
+import { incompleteLine } from '../file-error.ts'
 import { fingerprint } from '../fingerprint.ts'
 import type { TextLayout } from './layout.ts'
 import { openFile } from '../plain-file.ts'
 import { type FoundLayout, readLayout } from './read-layout.ts'
-import { bytesOfFile, readChunks, type TextBytes, type TextChunk } from './text-bytes.ts'
+import {
+  bytesOfFile,
+  readChunks,
+  type TextBytes,
+  type TextChunk,
+  wholeLinesBytes,
+} from './text-bytes.ts'
 import { isSameLayout, resumeText, storedLayout, type TextResume } from './text-resume.ts'
 import type { TextSource } from './text-source.ts'
 import { insertRows, planTable } from './text-table.ts'
@@ -39,10 +47,13 @@ async function append(
   context: ReadContext,
 ): Promise<ReadTable | null> {
   const { encoding } = state
-  const { size } = await handle.stat()
+  const all = bytesOfFile(handle, (await handle.stat()).size)
+  const wholeBytes = await wholeLinesBytes(all)
+  const isCut = wholeBytes < all.size && context.isLog?.(file.path) === true
+  const size = isCut ? wholeBytes : all.size
   if (size < state.bytes) return null
   if ((await fingerprint(handle, encoding, state.bytes)) !== state.fingerprint) return null
-  const bytes = bytesOfFile(handle, size)
+  const bytes = { ...all, size }
   const found = await layoutOf(bytes, file.name, state, context)
   if (found === null) return null
   const { layout, isLayoutFinal } = found
@@ -69,6 +80,10 @@ async function append(
   return {
     ...before,
     rows: before.rows + rows,
+    notices: [
+      ...(isCut ? [incompleteLine(file.name, null, true)] : []),
+      ...before.notices.filter(({ kind }) => kind !== 'incomplete-line'),
+    ],
     resume: resumeText({
       encoding,
       end,
@@ -124,7 +139,7 @@ async function readLines(
       evidence: await findEvidence(connection, sql, cells, cellFormats(settings)),
     }
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ERR_ENCODING_INVALID_ENCODED_DATA') return null
+    if (isUndecodable(error)) return null
     throw error
   }
 }

@@ -26,16 +26,22 @@ export interface CleanCopy {
   readonly lines: LineNotices
   /** Whether the lines would be read in the same way if others followed. */
   readonly canResume: boolean
-  /** Whether the last row may be the total of rows above the chunks. */
+  /** The lines of the rows that surely are totals. */
+  readonly totals: readonly number[]
+  /** Whether a row may be the total of rows above the chunks. */
   readonly needsAllRows: boolean
 }
 
-/** @param firstLine the number of the line with which the chunks begin */
+/**
+ * @param firstLine the number of the line with which the chunks begin
+ * @param leftOut the `totals` of an earlier copy
+ */
 export async function writeCleanCopy(
   chunks: AsyncIterable<TextChunk>,
   firstLine: number,
   layout: TextLayout,
   { scratchDir, settings }: Pick<ReadContext, 'scratchDir' | 'settings'>,
+  leftOut: readonly number[] = [],
 ): Promise<CleanCopy> {
   const path = join(scratchDir, `${randomUUID()}.csv`)
   const width = layout.names.length
@@ -49,7 +55,7 @@ export async function writeCleanCopy(
     return `${line}\n`
   }
   const lines = new LineNotices()
-  const table = new TableRows(layout, settings, lines)
+  const table = new TableRows(layout, settings, lines, leftOut)
   const splitter = new RecordSplitter(
     layout.dialect,
     layout.width,
@@ -63,7 +69,7 @@ export async function writeCleanCopy(
         await target.appendFile(table.take(records, false).map(lineOf).join(''))
     await target.appendFile(table.take([], true).map(lineOf).join(''))
     const canResume = table.canResume && !splitter.hasOpenQuote
-    const { names, emptyCells, needsAllRows } = table
+    const { names, emptyCells, needsAllRows, totals } = table
     return {
       text: copyText(path, width, longestBytes),
       names,
@@ -71,6 +77,7 @@ export async function writeCleanCopy(
       lines,
       canResume,
       needsAllRows,
+      totals,
     }
   } finally {
     await target.close()

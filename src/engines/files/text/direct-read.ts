@@ -12,6 +12,7 @@ import { LineNotices } from './line-notices.ts'
 import { TableRows } from './table-rows.ts'
 import { readTail, type TextBytes } from './text-bytes.ts'
 import { RecordSplitter } from './text-records.ts'
+import { countTotalCells } from './total-row.ts'
 import type { LineCensus, TextSurvey } from './text-survey.ts'
 
 /** A shorter text is always copied, which takes a few milliseconds. */
@@ -30,6 +31,8 @@ export async function directText(
   const { delimiter, quote, escape } = layout.dialect
   const isStandard = escape === quote && trailing === 0
   if (survey.bytes < DIRECT_BYTES_MIN || !survey.isPlain || !isStandard) return null
+  if (survey.census.totalCells > countTotalCells(Buffer.from(`,${layout.header?.join(',,')},`)))
+    return null
   if (skipLines === null || !isRegular || !endsPlainly(await readTail(bytes), layout, settings))
     return null
   // DuckDB then refuses the commas that need a notice.
@@ -73,21 +76,19 @@ function endsPlainly(tail: string, layout: TextLayout, settings: TableSettings):
 }
 
 /**
- * Whether DuckDB has found a row in each line that is not blank. It silently skips some lines with
- * unusual ends, and joins those between two stray quotes.
+ * Whether DuckDB has found a row in each line. It silently skips blank lines, below which another
+ * table may begin, and some lines with unusual ends. And it joins those between two stray quotes.
  */
 export function hasAllRows(rows: number, census: LineCensus, layout: TextLayout): boolean {
   const lines = census.lines - (layout.skipLines ?? 0)
-  if (layout.hasLongRows) return rows > 0 && rows < lines
-  const blanks = layout.width === 1 ? 0 : census.blankLines - layout.blankLinesAbove
-  return rows === lines - blanks
+  return layout.hasLongRows ? rows > 0 && rows < lines : rows === lines
 }
 
 /**
- * Whether a line has one cell too many, which DuckDB drops in silence if it is empty. More lines
- * then end with a delimiter than rows end with a null.
+ * Whether a line has only delimiters, or one cell too many, which DuckDB drops in silence if it is
+ * empty. More lines then end with a delimiter than rows end with a null.
  */
-export async function hasDroppedCells(
+export async function hasOddLines(
   connection: duckdb.Connection,
   source: string,
   { lastBytes }: LineCensus,
@@ -95,7 +96,8 @@ export async function hasDroppedCells(
 ): Promise<boolean> {
   const lines = lastBytes[dialect.delimiter.charCodeAt(0)] ?? 0
   if (lines === 0) return false
-  const sql = `SELECT count(*) FROM ${source} WHERE c${width - 1} IS NULL`
-  const [[rows] = []] = await strings(await duckdb.query(connection, sql))
-  return Number(rows) < lines
+  const sql = `SELECT count(*), count(*) FILTER (concat(*COLUMNS(*)) = '')
+    FROM ${source} WHERE c${width - 1} IS NULL`
+  const [[rows, empty] = []] = await strings(await duckdb.query(connection, sql))
+  return Number(rows) < lines || empty !== '0'
 }

@@ -18,8 +18,6 @@ export interface TextLayout {
   readonly trailing: number
   /** Number of lines above the first row; null while the text is blank. */
   readonly skipLines: number | null
-  /** Number of empty lines among them. */
-  readonly blankLinesAbove: number
   /** Whether each line above the first row is a record of its own. */
   readonly isRegular: boolean
   /** Whether the text is one column, in which a comma without quotes is suspect. */
@@ -67,8 +65,6 @@ export function findLayout(start: TextStart, settings: TableSettings): TextLayou
     width,
     trailing: hasTrailing ? Math.max(0, usual - width) : 0,
     skipLines,
-    blankLinesAbove: start.text.split(LINE_END, skipLines ?? 0).filter((line) => line === '')
-      .length,
     isRegular: skipLines === skipped + skippedRecords.length,
     isUndivided,
     hasLongRows: rows.some(({ line, lastLine }) => lastLine > line),

@@ -7,7 +7,7 @@ interface Wording {
   /** Follows the numbers of the lines. */
   readonly finding: string
   readonly nextStep: string | null
-  /** Whether answers are right all the same. */
+  /** Whether answers are right all the same, whatever the verdict on its kind is. */
   readonly isHarmless?: true
   /** Whether the line is only the first example of a reading that holds for all. */
   readonly isExample?: true
@@ -22,7 +22,7 @@ const WORDINGS = {
     nextStep: 'Set skip of the table to the number of lines above its header, or to 0.',
   },
   'line-of-units': {
-    finding: 'left out as the units of the columns',
+    finding: 'may be the units of the columns, and is not read as a row',
     nextStep: 'Delete the line, or set header of the table to true if it is a row.',
   },
   'assumed-header': {
@@ -72,17 +72,23 @@ const WORDINGS = {
     finding: 'fewer cells than the header, so the last columns are null',
     nextStep: 'Add the missing cells. If the delimiter is another, set delimiter of the table.',
   },
+  'missing-texts': {
+    kind: 'line-too-short',
+    finding: 'fewer cells than the header, so the last columns of text are null',
+    nextStep: null,
+    isHarmless: true,
+  },
   'line-too-long': {
     finding: 'more cells than the header, so values beyond it are in columns without a name',
     nextStep: `If the table has gained columns, name them in the header. ${REPAIR_CELLS}`,
   },
   'long-line-left-out': {
     kind: 'line-too-long',
-    finding: 'left out for having more cells than the table has columns',
+    finding: 'more cells than the table has columns, so the line does not fit',
     nextStep: REPAIR_CELLS,
   },
   'line-left-out': {
-    finding: 'left out, as a remark, or because its few cells do not match the columns',
+    finding: 'fewer cells than the header, which do not fit the columns',
     nextStep:
       'Repair the line. For lines below the table, set footer of the table to their number.',
   },
@@ -105,13 +111,14 @@ const WORDINGS = {
     nextStep: 'Delete the line if it is a header, or else set header of the table to true.',
   },
   'second-table': {
-    finding: 'read as a row, but may be the header of another table',
+    finding: 'may be a row, or the header of another table',
     nextStep: 'Give that table a file of its own, or set footer of the table to leave it out.',
   },
-  'new-header': {
-    finding: 'read as the header of the rows below it',
-    nextStep: null,
-    isHarmless: true,
+  'new-header': { finding: 'read as the header of the rows below it', nextStep: null },
+  remark: {
+    kind: 'line-below-table',
+    finding: 'left out as a remark',
+    nextStep: 'If it is a row, set footer of the table to 0.',
   },
   'line-below-table': {
     finding: 'left out for having no values, but may be a row of nulls',
@@ -128,8 +135,15 @@ const WORDINGS = {
     nextStep: 'Copy the whole file again, or add a line end if the line is complete.',
   },
   'total-row': {
-    finding: 'read as a row, but may be a total or a remark',
-    nextStep: 'Set footer of the table to the number of lines below its last row, or to 0.',
+    finding: 'may be a row, or a total or a remark',
+    nextStep:
+      'Delete the line, or set footer of the table: to the number of lines below its last row, or to 0 if all are rows.',
+  },
+  'total-left-out': {
+    kind: 'total-row',
+    finding: 'left out as a total, which adds up other rows',
+    nextStep: 'To keep such rows, set footer of the table to 0.',
+    isHarmless: true,
   },
 } satisfies Record<string, Wording>
 
@@ -184,7 +198,7 @@ export class LineNotices {
         file,
         line: isExample ? null : range.first,
         column: null,
-        isDoubt: isHarmless !== true,
+        ...(isHarmless && { isDoubt: false }),
       }))
     })
   }

@@ -12,6 +12,8 @@ import { cellNames } from './csv-reader.ts'
 import { SMALL_BYTES_MAX } from './text-batches.ts'
 import { readTextCells, type TextCells } from './text-cells.ts'
 import { openTextSource, type TextSource } from './text-source.ts'
+import { allowsDecimalCommas } from './text-records.ts'
+import { encodingOf } from '../file-encoding.ts'
 import { createDecoder } from '../../../base/files/text-encoding.ts'
 
 /** A source of one file, or of several. Then its first column has the position of a row's file. */
@@ -25,7 +27,7 @@ export interface OpenFiles {
 interface RegularFile extends Pick<TextCells, 'rows' | 'emptyTexts'> {
   readonly file: SourceFile
   readonly encoding: string
-  /** Semicolons stay semicolons, because they are a hint at decimal commas. */
+  /** A semicolon stands for the delimiters that allow decimal commas. */
   readonly delimiter: ',' | ';'
   /** Null for a column without a name and values. */
   readonly names: ReadonlyArray<string | null>
@@ -79,7 +81,7 @@ function regularFile(
   settings: TableSettings,
   isGrowing: boolean,
 ): RegularFile | null {
-  const decoded = decode(file.path, settings.encoding ?? 'utf-8')
+  const decoded = decode(file, settings)
   if (decoded === null) return null
   const { text, encoding } = decoded
   if (text.includes('\0') || (isGrowing && !text.endsWith('\n'))) return null
@@ -93,7 +95,7 @@ function regularFile(
   return {
     file,
     encoding,
-    delimiter: dialect.delimiter === ';' ? ';' : ',',
+    delimiter: allowsDecimalCommas(dialect) ? ';' : ',',
     names: names.map((name, index) => (isUnused(index) ? null : name)),
     rows,
     emptyTexts,
@@ -101,15 +103,18 @@ function regularFile(
 }
 
 /** Reads without promises, which would cost ten times as much as a small file does. */
-function decode(path: string, label: string): { text: string; encoding: string } | null {
+function decode(
+  { path, name }: SourceFile,
+  settings: TableSettings,
+): { text: string; encoding: string } | null {
   try {
     const bytes = readFileSync(path)
     const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b
     const plain = isGzip ? gunzipSync(bytes, { maxOutputLength: UNPACKED_BYTES_MAX }) : bytes
-    const decoder = createDecoder(label, { fatal: true })
+    const decoder = createDecoder(encodingOf(plain, name, settings), { fatal: true })
     return { text: decoder.decode(plain), encoding: decoder.encoding }
   } catch {
-    return null // Opening the file alone detects its encoding, or reports what is wrong.
+    return null // Opening the file alone reports what is wrong.
   }
 }
 

@@ -218,7 +218,7 @@ function resumeOf({ files, from, facts }: Segment): string | null {
 /** Keeps the first notices of each kind. The last one that is kept counts the others. */
 function bounded(notices: readonly TableNotice[]): readonly TableNotice[] {
   if (notices.length <= NOTICES_MAX) return notices
-  const kinds = Map.groupBy(notices, ({ kind, isDoubt = false }) => `${kind} ${isDoubt}`)
+  const kinds = Map.groupBy(notices, ({ kind, isDoubt }) => `${kind} ${isDoubt}`)
   return [...kinds.values()].flatMap((all) =>
     all.slice(0, NOTICES_MAX).map((notice, index) => {
       const more = all.length - NOTICES_MAX

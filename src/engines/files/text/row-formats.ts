@@ -18,12 +18,12 @@ export function hasValue(cell: string): boolean {
   return cell.trim() !== '' && !isMissingMark(cell)
 }
 
-/** Finds the formats of the first rows, ignoring a total at their end. */
+/** Finds the formats of the first rows, ignoring totals. */
 export function findFormats(records: readonly TextRecord[], width: number): RowFormats {
   const count = Math.max(ROWS_MIN, Math.min(ROWS_MAX, Math.floor(CELLS_MAX / width)))
   const rows = records
     .slice(0, count)
-    .filter((record, index) => index === 0 || index < records.length - 1 || !looksLikeTotal(record))
+    .filter((record) => records.length === 1 || !looksLikeTotal(record))
   return Array.from({ length: width }, (_, index) => {
     const cells = rows.map((row) => row.cells[index] ?? '').filter(hasValue)
     const formats = cells.length === 0 ? [] : matching(CELL_FORMATS, cells)

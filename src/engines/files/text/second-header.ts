@@ -1,14 +1,19 @@
+import { namesColumns, type TextRow } from '../header/header-evidence.ts'
+
 const YEAR = /^(?:19|20)\d\d$/
 
 /**
  * Whether a row below an empty line may head another table, although its cells fit their columns:
- * it repeats half of the first header, or counts years where the row above has none.
+ * it repeats half of the first header, counts years where the row above has none, or is spelled
+ * like names of columns and unlike the rows above.
  */
 export function resemblesHeader(
   cells: readonly string[],
   header: readonly string[],
-  above: readonly string[],
+  rowsAbove: readonly TextRow[],
 ): boolean {
+  if (namesColumns(cells, rowsAbove)) return true
+  const above = rowsAbove.at(-1)?.cells ?? []
   const repeated = cells.filter(
     (cell, at) => cell !== '' && cell === header[at] && cell !== above[at],
   )

@@ -9,11 +9,12 @@ import { ColumnSums } from './column-sums.ts'
 import type { EmptyCells } from './empty-cells.ts'
 import type { TextLayout } from './layout.ts'
 import type { LineKind, LineNotices, LineRange } from './line-notices.ts'
+import { isComment, mayBeRemark } from './remarks.ts'
 import { isMisfit } from './row-formats.ts'
 import { resemblesHeader } from './second-header.ts'
 import { hasNamesOf, withoutByteOrderMark } from './table-start.ts'
-import { COMPARED_LINES_MAX, LINE_END, type TextRecord } from './text-records.ts'
-import { isOnlyTotal, looksLikeTotal } from './total-row.ts'
+import { COMPARED_LINES_MAX, isBlank, LINE_END, type TextRecord } from './text-records.ts'
+import { keepsTotals, looksLikeTotal } from './total-row.ts'
 
 /** The cells of a row, in the order of the columns. Missing cells are null, too. */
 export type Row = ReadonlyArray<string | null>
@@ -24,9 +25,23 @@ const NULL_ROW: Row = []
 const DATE_START = /^\d{4}-\d\d-\d\d|^\d\d[./]\d\d[./]\d{4}/
 /** An empty cell is a surprise only below so many filled ones. */
 const FILLED_MIN = 2
-const REMARK = /^(?:#|--|\/\/|```)/
+/** More remarks in a row are rows themselves. */
+const REMARKS_MAX = 100
+/** A possible header is compared with so many first rows, and with the row above it. */
+const COMPARED_ROWS = 20
+const SENTENCE = /(?:\S+ +){3}/
+
+interface Placed {
+  readonly record: TextRecord
+  /** Whether a line without values stands above it. */
+  readonly isAfterGap: boolean
+}
 
 export class TableRows {
+  /** The lines of the rows that surely are totals. They are known after the last record. */
+  totals: readonly number[] = []
+  /** For the last lines of a text: whether only all of its rows can tell a total from a row. */
+  needsAllRows = false
   readonly #layout: TextLayout
   readonly #settings: TableSettings
   readonly #lines: LineNotices
@@ -41,14 +56,28 @@ export class TableRows {
   #footer: TextRecord[] = []
   #valueless: LineRange | null = null
   #isAfterGap = false
-  /** The last row, and whether a line without values stands above it. */
-  #last: { readonly record: TextRecord; readonly isAfterGap: boolean } | null = null
+  #last: Placed | null = null
+  readonly #firstRows: TextRecord[] = []
+  /** They are remarks unless a row follows. */
+  #remarks: Placed[] = []
+  readonly #leftOut: ReadonlySet<number>
   readonly #sums = new ColumnSums()
   #rows: Row[] = []
   #count = 0
+  /** Counts the rows that have a value only in their first column. */
+  #sparseRows = 0
   #isCut = false
+  /** Whether further lines could turn a total or a remark into a row, or a row into one. */
+  #isEndOpen = false
 
-  constructor(layout: TextLayout, settings: TableSettings, lines: LineNotices) {
+  /** @param leftOut the `totals` that an earlier pass over the text has found */
+  constructor(
+    layout: TextLayout,
+    settings: TableSettings,
+    lines: LineNotices,
+    leftOut: readonly number[] = [],
+  ) {
+    this.#leftOut = new Set(leftOut)
     this.#layout = layout
     this.#settings = settings
     this.#lines = lines
@@ -75,14 +104,8 @@ export class TableRows {
       this.#names.length === this.#layout.width &&
       this.#places === null &&
       (this.#settings.footer ?? 0) === 0 &&
-      !this.#endsWithTotal()
+      !this.#isEndOpen
     )
-  }
-
-  /** For the last lines of a text: whether only all of its rows can tell a total from a row. */
-  get needsAllRows(): boolean {
-    const isOpen = this.#settings.footer === undefined && this.#layout.width > 1
-    return isOpen && this.#sums.mayEndWithTotal
   }
 
   /** Returns the rows that the next records below the header complete. */
@@ -105,31 +128,61 @@ export class TableRows {
 
   #take(record: TextRecord): void {
     const { cells, line, quotes } = record
-    const { width } = this.#layout
+    const { width, dialect } = this.#layout
     if (record.endsWithReturn && this.#layout.hasLineFeeds) this.#note('lone-return', record)
-    const isEmpty = quotes === 'none' && cells.every((cell) => cell === '')
+    if (this.#leftOut.has(line)) return this.#note('total-left-out', record)
     // COPY writes a null of the only column as \N, which the splitter has made empty.
-    const isNull = this.#layout.dialect.quote === '' && this.#layout.dialect.escape !== ''
-    if (isEmpty && cells.length >= width && !isNull) {
+    const isNull = dialect.quote === '' && dialect.escape !== ''
+    const isEmpty = cells.length >= width && !isNull && isBlank(record)
+    if (isEmpty && width > 1 && this.#settings.footer !== 0) this.#note('bare-delimiters', record)
+    else if (isEmpty && quotes === 'none' && cells.join('') === '') {
       this.#valueless ??= { first: line, last: line, count: 0 }
       this.#valueless.last = line
       this.#valueless.count++
     } else if (cells.length === width || cells.some((cell) => /[^ \t]/.test(cell))) {
-      this.#takeFilled(record)
+      this.#takeOrHold({ record, isAfterGap: this.#isAfterGap })
       this.#isAfterGap = false
       return
     }
     this.#isAfterGap = true
   }
 
-  #takeFilled(record: TextRecord): void {
+  #takeOrHold(placed: Placed): void {
+    const { record, isAfterGap } = placed
+    const { width, formats } = this.#layout
+    const canHold =
+      this.#last !== null &&
+      width > 1 &&
+      this.#settings.footer === undefined &&
+      this.#remarks.length < REMARKS_MAX
+    const isSetOff = this.#remarks.length > 0 || (isAfterGap && this.#last?.isAfterGap === false)
+    if (canHold && mayBeRemark(record, formats, isSetOff)) {
+      this.#remarks.push(placed)
+      return
+    }
+    // Between rows, a text below an empty line may be the title of another table.
+    for (const held of this.#remarks.splice(0))
+      if (held.isAfterGap && !isComment(held.record)) this.#note('second-table', held.record)
+      else this.#takeFilled(held)
+    this.#takeFilled(placed)
+  }
+
+  #takeFilled(placed: Placed): void {
+    const { record, isAfterGap } = placed
     const { cells } = record
     const { width, trailing, header, isUndivided } = this.#layout
-    if (cells.some((cell) => cell.includes('\0'))) return this.#takeWithZeros(record)
+    if (cells.some((cell) => cell.includes('\0'))) return this.#takeWithZeros(placed)
+    if (cells.length === 1 && width > 1 && isComment(record)) return this.#note('remark', record)
     if (header !== null && hasNamesOf(header, cells)) {
       if (this.#takeHeader(record, header)) return
-    } else if (this.#isAfterGap && this.#last !== null)
-      if (resemblesHeader(cells, header ?? [], this.#last.record.cells))
+    } else if (
+      isAfterGap &&
+      this.#last !== null &&
+      (this.#count < COMPARED_ROWS || !this.#last.isAfterGap)
+    )
+      if (
+        resemblesHeader(cells, header ?? [], [...new Set([...this.#firstRows, this.#last.record])])
+      )
         this.#note('second-table', record)
     const expected = this.#places?.length ?? width
     const isComplete =
@@ -140,9 +193,10 @@ export class TableRows {
         this.#isUnnamedEnd(cells))
     if (!isComplete) {
       const isShort = cells.length < expected
-      if (!this.#canPlace(record, expected))
+      if (!this.#canPlace(placed, expected))
         return this.#note(isShort ? 'line-left-out' : 'long-line-left-out', record)
-      this.#note(isShort ? 'line-too-short' : 'line-too-long', record)
+      const short = this.#lacksOnlyTexts(record) ? 'missing-texts' : 'line-too-short'
+      this.#note(isShort ? short : 'line-too-long', record)
     }
     if (record.quotes === 'stray' && !hasOnlyQuotedWords(record)) this.#note('stray-quote', record)
     else if (record.lastLine > record.line && this.#holdsRows(record))
@@ -157,8 +211,16 @@ export class TableRows {
     this.#releaseValueless()
     const row = this.#placed(record)
     this.#rows.push(row)
-    this.#sums.add(row)
-    this.#last = { record, isAfterGap: this.#isAfterGap }
+    if (!row.some((cell, at) => at > 0 && cell !== null)) this.#sparseRows++
+    this.#sums.add(row, record.line)
+    if (this.#count <= COMPARED_ROWS) this.#firstRows.push(record)
+    this.#last = placed
+  }
+
+  /** Whether a short line ends like a whole one, and its numbers or dates show that none has moved. */
+  #lacksOnlyTexts({ cells, isUnended }: TextRecord): boolean {
+    const last = this.#layout.formats.findLastIndex((formats) => formats !== null)
+    return !isUnended && this.#places === null && last > 0 && Boolean(cells[last])
   }
 
   /** RFC 4180 allows a last line without a line end, so its last cell must be odd as well. */
@@ -176,13 +238,14 @@ export class TableRows {
   }
 
   /** A crash leaves runs of zero bytes in a file, and some databases allow them in texts. */
-  #takeWithZeros(record: TextRecord): void {
+  #takeWithZeros({ record, isAfterGap }: Placed): void {
     const cells = record.cells.map((cell) => cell.replaceAll('\0', '\ufffd'))
+    const mended = { record: { ...record, cells }, isAfterGap }
     const { width } = this.#layout
     const hasText = record.cells.some((cell) => cell.replaceAll('\0', '') !== '')
-    const isRow = hasText && cells.length === width && this.#canPlace({ ...record, cells }, width)
+    const isRow = hasText && cells.length === width && this.#canPlace(mended, width)
     this.#note(isRow ? 'zero-byte' : 'zero-line-left-out', record)
-    if (isRow) this.#takeFilled({ ...record, cells })
+    if (isRow) this.#takeFilled(mended)
   }
 
   /** Whether a line only lacks the delimiter at the end of the header. */
@@ -196,10 +259,12 @@ export class TableRows {
     const { formats } = this.#layout
     const isSameWidth = cells.length === header.length
     const isRepeated = isSameWidth && cells.every((cell, at) => cell === header[at])
-    if (!cells.some((cell, at) => isMisfit(cell, formats[at]))) {
-      // Among rows of text, only more names in the same order show a header.
+    const { header: isSet = false, accept = [] } = this.#settings
+    const isSure = isRepeated && header.length > 1 && !isSet && !accept.includes('row-like-header')
+    if (!isSure && !cells.some((cell, at) => isMisfit(cell, formats[at]))) {
+      // Among rows of text, only the same or more names in the same order show a header.
       if (isSameWidth || header.some((name, at) => name !== cells[at])) {
-        if (this.#settings.header !== true) this.#note('row-like-header', record)
+        if (!isSet) this.#note('row-like-header', record)
         return false
       }
     }
@@ -213,10 +278,10 @@ export class TableRows {
   }
 
   /** Whether the values of a record with too few or too many cells belong in the columns. */
-  #canPlace({ cells, quotes }: TextRecord, expected: number): boolean {
-    if (cells.length > expected + GAINED_MAX) return false
-    if (quotes === 'none' && REMARK.test(cells[0] ?? '')) return false
-    if (cells.length === 1 && this.#isAfterGap) return false
+  #canPlace({ record, isAfterGap }: Placed, expected: number): boolean {
+    const { cells } = record
+    if (cells.length > expected + GAINED_MAX || isComment(record)) return false
+    if (cells.length === 1 && isAfterGap) return false
     const { formats } = this.#layout
     return !cells.some((cell, at) => isMisfit(cell, formats[this.#places?.[at] ?? at]))
   }
@@ -246,8 +311,8 @@ export class TableRows {
       const place = places === null ? at : (places[at] ?? this.#unnamedPlace(at - places.length))
       while (this.#names.length <= place) this.#names.push('')
       // Spaces are a value only among text.
-      const isBlank = ((formats[place] ?? null) === null ? cell : cell.trim()) === ''
-      row[place] = isBlank && !isEmptyText ? null : cell
+      const isEmpty = ((formats[place] ?? null) === null ? cell : cell.trim()) === ''
+      row[place] = isEmpty && !isEmptyText ? null : cell
       if (cell === '') this.#emptyCells[isEmptyText ? 'texts' : 'nulls'].add(place)
       if (cell === '' && place < width) this.#hasNulls[place] = true
     })
@@ -267,40 +332,42 @@ export class TableRows {
   }
 
   /**
-   * Spreadsheets and editors leave lines without values below a table, while other programs write a
-   * row of nulls so. The lines are rows if each column has nulls elsewhere, or if no other row is.
+   * Editors leave empty lines below a table of one column, while other programs write a null so.
+   * The lines are rows if the column has nulls elsewhere, or if no other row is.
    */
   #end(): void {
-    const { footer } = this.#settings
+    for (const { record } of this.#remarks) this.#note('remark', record)
+    this.#isEndOpen = this.#remarks.length + this.#leftOut.size > 0
+    if (this.#layout.width > 1 && !keepsTotals(this.#settings)) this.#noteTotals()
     const valueless = this.#valueless
-    if (footer === undefined && this.#endsWithTotal() && this.#last !== null)
-      this.#note('total-row', this.#last.record)
     if (valueless === null) return
-    if (footer !== undefined || this.#last === null || !this.#hasNulls.includes(false))
+    if (this.#settings.footer !== undefined || this.#last === null || this.#hasNulls[0] === true)
       this.#releaseValueless()
-    else {
-      // In a file of one column, a single null is enough to make an empty line.
-      const kind = this.#layout.width === 1 ? 'line-below-table' : 'bare-delimiters'
-      this.#lines.add(kind, valueless.first, valueless.last)
-    }
+    else this.#lines.add('line-below-table', valueless.first, valueless.last)
   }
 
-  #endsWithTotal(): boolean {
-    if (this.#last === null || this.#layout.width === 1) return false
-    if (this.#settings.footer === undefined && this.#sums.endsWithTotal) return true
-    const { record, isAfterGap } = this.#last
+  /** A sure total is a doubt too, until another pass has left it out. */
+  #noteTotals(): void {
+    const isEndSet = this.#settings.footer !== undefined
+    const { sure, doubted, needsAllRows } = this.#sums.finish(isEndSet)
+    const last = this.#last !== null && !isEndSet && this.#isOdd(this.#last) ? this.#last : null
+    const lines = new Set([...sure, ...doubted, ...(last === null ? [] : [last.record.line])])
+    for (const line of [...lines].sort((a, b) => a - b)) this.#lines.add('total-row', line)
+    this.totals = sure
+    this.needsAllRows = needsAllRows
+    this.#isEndOpen ||= lines.size > 0
+  }
+
+  /** Whether the last row looks like a total or a remark, whatever its numbers are. */
+  #isOdd({ record, isAfterGap }: Placed): boolean {
     const { formats } = this.#layout
-    const filled = record.cells.filter((cell) => cell.trim() !== '')
+    const [first = '', ...others] = record.cells.filter((cell) => cell.trim() !== '')
     const hasMisfit = record.cells.some((cell, at) => isMisfit(cell, formats[at]))
-    if (!looksLikeTotal(record))
-      return filled.length === 1 && (hasMisfit || (isAfterGap && this.#hasNulls[0] === false))
-    // Beside its word, a total has only numbers.
-    const hasSum =
-      filled.length > 1 &&
-      filled
-        .slice(1)
-        .every((cell) => /^[^\p{L}\d]*\d[^\p{L}]*$/u.test(cell) && !/\d[-:/]\d/.test(cell))
-    return hasMisfit || isAfterGap || (hasSum && isOnlyTotal(record))
+    if (looksLikeTotal(record)) return hasMisfit || isAfterGap || others.length === 0
+    const isApart = isAfterGap
+      ? this.#hasNulls[0] === false
+      : SENTENCE.test(first) && this.#sparseRows === 1
+    return others.length === 0 && (hasMisfit || isApart)
   }
 
   #note(kind: LineKind, { line, lastLine }: TextRecord): void {

@@ -179,9 +179,9 @@ export function rowsBelow(header: readonly string[], records: readonly TextRecor
       (cells.length === width || cells.length === header.length) &&
       !hasNamesOf(header, cells),
   )
-  // A remark below the table may have delimiters for all columns.
-  const last = usual.at(-1)?.cells ?? []
-  return usual.length > 1 && last.length > 1 && filledCells(last) === 1 ? usual.slice(0, -1) : usual
+  // Remarks below the table may have delimiters for all columns.
+  const last = usual.findLastIndex(({ cells }) => cells.length === 1 || filledCells(cells) !== 1)
+  return last === -1 ? usual : usual.slice(0, last + 1)
 }
 
 function judge(records: readonly TextRecord[], position: number): Verdict {

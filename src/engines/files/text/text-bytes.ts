@@ -92,6 +92,8 @@ export async function readTail({ read, size }: TextBytes): Promise<string> {
 /** The size of a text without a last line that has no line end yet. */
 export async function wholeLinesBytes({ read, size }: TextBytes): Promise<number> {
   const start = Math.max(0, size - HEAD_BYTES)
-  const lineEnd = (await read(start, size - start)).lastIndexOf('\n')
-  return lineEnd === -1 ? size : start + lineEnd + 1
+  const tail = await read(start, size - start)
+  const lineEnd = tail.lastIndexOf('\n')
+  // In UTF-16 and UTF-32, a line end has more bytes than one.
+  return lineEnd === -1 || tail.includes(0) ? size : start + lineEnd + 1
 }

@@ -56,6 +56,11 @@ const COPY_ESCAPES: Readonly<Record<string, string>> = {
   '\\': '\\',
 }
 
+/** Where the comma is the decimal sign, spreadsheets separate cells by semicolons or tabs. */
+export function allowsDecimalCommas({ delimiter }: Dialect): boolean {
+  return delimiter === ';' || delimiter === '\t'
+}
+
 export function isBlank({ cells }: TextRecord): boolean {
   return cells.every((cell) => cell.trim() === '')
 }

@@ -101,6 +101,5 @@ export function foreignFileNotices(
       file: name,
       line: null,
       column: null,
-      isDoubt: true,
     }))
 }

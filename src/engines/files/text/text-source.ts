@@ -6,7 +6,7 @@ import { readFailure } from '../../duckdb/sql-error.ts'
 import { writeCleanCopy } from './clean-copy.ts'
 import type { ColumnEvidence } from '../columns/column-evidence.ts'
 import { cellNames, csvSource, type CsvText } from './csv-reader.ts'
-import { directText, findEmptyCells, hasAllRows, hasDroppedCells } from './direct-read.ts'
+import { directText, findEmptyCells, hasAllRows, hasOddLines } from './direct-read.ts'
 import type { EmptyCells } from './empty-cells.ts'
 import { findEvidence, scanColumns } from '../columns/find-evidence.ts'
 import type { TextLayout } from './layout.ts'
@@ -16,10 +16,11 @@ import { readLayout } from './read-layout.ts'
 import { hasStrayCells } from '../columns/stray-cells.ts'
 import { bytesOfFile, readChunks, type TextBytes, wholeLinesBytes } from './text-bytes.ts'
 import { fingerprint } from '../fingerprint.ts'
-import { encodingNotices, surveyText, type TextSurvey } from './text-survey.ts'
+import { surveyText, type TextSurvey } from './text-survey.ts'
 import { cellFormats } from '../columns/typed-columns.ts'
 import type { ReadContext, SourceFile } from '../types.ts'
-import { fileError } from '../file-error.ts'
+import { isUndecodable, refusesDamage, undecodableError } from '../file-encoding.ts'
+import { fileError, incompleteLine } from '../file-error.ts'
 import { LongLineError } from './text-records.ts'
 
 export interface TextSource {
@@ -49,14 +50,19 @@ export async function openTextSource(
   const { scratchDir, signal, settings } = context
   const plain = await openPlainFile(file.path, file.name, scratchPath(scratchDir), signal)
   try {
-    const bytes = bytesOfFile(plain.handle, (await plain.handle.stat()).size)
-    const found = await surveyText(bytes, file.name, settings.encoding, signal)
-    const survey = isGrowing ? { ...found, bytes: await wholeLinesBytes(bytes) } : found
+    const all = bytesOfFile(plain.handle, (await plain.handle.stat()).size)
+    const wholeBytes = await wholeLinesBytes(all)
+    const isCut = wholeBytes < all.size && (isGrowing || context.isLog?.(file.path) === true)
+    const bytes = isCut ? { ...all, size: wholeBytes } : all
+    const survey = await surveyText(bytes, file.name, settings, signal)
     const { layout, isLayoutFinal } = await readLayout(bytes, file.name, survey, settings, signal)
-    const direct = isGrowing ? null : await directText(plain.path, bytes, survey, layout, settings)
+    const direct =
+      isGrowing || isCut ? null : await directText(plain.path, bytes, survey, layout, settings)
     const { lines, canResume, ...source } =
       (direct === null ? null : await readDirectly(direct, survey, layout, context)) ??
-      (await readCopy(bytes, survey, layout, context))
+      (await readCopy(bytes, survey, layout, context).catch(async (error: unknown) => {
+        throw isUndecodable(error) ? await undecodableError(file, survey.encoding) : error
+      }))
     const { encoding } = survey
     // The verdict on an odd line depends on the formats of the first rows, and counts on all rows.
     const isSettled = canResume && (isLayoutFinal || lines.isEmpty)
@@ -71,7 +77,7 @@ export async function openTextSource(
       fileBytes: plain.fileBytes,
       end: print === null ? null : { bytes: survey.bytes, fingerprint: print },
       notices: [
-        ...encodingNotices(file.name, survey, settings),
+        ...(isCut ? [incompleteLine(file.name, null, true)] : []),
         ...[new LineNotices(layout.findings), lines].flatMap((some) => some.notices(file.name)),
       ],
     }
@@ -106,7 +112,7 @@ async function readDirectly(
     const sql = csvSource(text, emptyCells)
     const { evidence, rows } = await scanColumns(connection, sql, cells, cellFormats(settings))
     if (!hasAllRows(rows, census, layout)) return null
-    if (await hasDroppedCells(connection, sql, census, layout)) return null
+    if (await hasOddLines(connection, sql, census, layout)) return null
     if (await hasStrayCells(connection, sql, layout.header, evidence)) return null
     const lines = new LineNotices()
     return { sql, layout, evidence, emptyCells, lines, canResume: true }
@@ -117,24 +123,25 @@ async function readDirectly(
   }
 }
 
-/** Reads the rows of any text from a copy that DuckDB understands. */
+/**
+ * Reads the rows of any text from a copy that DuckDB understands. Added columns and totals show
+ * only after all rows, so the copy is written again for them.
+ */
 async function readCopy(
   bytes: TextBytes,
   survey: TextSurvey,
   layout: TextLayout,
   context: ReadContext,
+  leftOut: readonly number[] = [],
 ): Promise<ReadSource> {
   const { connection, settings, signal } = context
-  const range = { encoding: survey.encoding, start: 0, end: survey.bytes, isStrict: false }
-  const chunks = readChunks(bytes, range, signal)
-  const { text, emptyCells, names, lines, canResume } = await writeCleanCopy(
-    chunks,
-    1,
-    layout,
-    context,
-  )
-  if (names.length > layout.names.length)
-    return readCopy(bytes, survey, { ...layout, names }, context)
+  const isStrict = refusesDamage(settings)
+  const range = { encoding: survey.encoding, start: 0, end: survey.bytes, isStrict }
+  const copy = await writeCleanCopy(readChunks(bytes, range, signal), 1, layout, context, leftOut)
+  const { text, emptyCells, names, lines, canResume } = copy
+  const totals = leftOut.length > 0 ? leftOut : copy.totals
+  if (names.length > layout.names.length || totals.length > leftOut.length)
+    return readCopy(bytes, survey, { ...layout, names }, context, totals)
   const sql = csvSource(text, emptyCells)
   const cells = cellNames(names.length)
   const evidence = await findEvidence(connection, sql, cells, cellFormats(settings))

@@ -12,7 +12,7 @@ import type { TextSource } from './text-source.ts'
 import { typeColumns, type TypedColumns } from '../columns/typed-columns.ts'
 import type { ReadContext, SourceFile } from '../types.ts'
 import { createReadStream } from 'node:fs'
-import { RecordSplitter } from './text-records.ts'
+import { allowsDecimalCommas, RecordSplitter } from './text-records.ts'
 import { createDecoder } from '../../../base/files/text-encoding.ts'
 
 export interface TablePlan extends TypedColumns {
@@ -45,8 +45,7 @@ export async function planSources(
     columns.map(({ name }) => name),
     columns.map(({ evidence }) => evidence),
     context.settings,
-    // Semicolons leave the comma free for decimals.
-    sources.every(({ layout }) => layout.dialect.delimiter !== ';') ? '.' : null,
+    sources.some(({ layout }) => allowsDecimalCommas(layout.dialect)) ? null : '.',
   )
   const values = sources.map((_, source) =>
     typed.columns.map(({ value }, index) => {

@@ -4,10 +4,6 @@ import { wordsOf } from './tokens.ts'
 export const MONTHS: readonly string[] = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(
   ' ',
 )
-const ENGLISH =
-  /^(?:jan(?:uary)?|feb(?:ruary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|sep(?:t|tember)?|oct(?:ober)?|(?:nov|dec)(?:ember)?|(?:mon|tues?|wed(?:nes)?|thu(?:rs)?|fri|sat(?:ur)?|sun)(?:day)?)$/i
-/** These come first, because each language takes some milliseconds to load. */
-const COMMON = ['de', 'fr', 'es', 'it', 'pt', 'nl', 'pl', 'ru', 'tr', 'sv', 'ja', 'zh']
 /** These locales count years as the Gregorian calendar does. Thai and Persian do not. */
 const GREGORIAN = `en en-GB af ar az be bg bn bs ca cs cy da de de-AT el es es-MX es-PE et eu fi fil
   fr fr-CA ga gl he hi hr hu hy id is it ja ka kk ko lt lv mk ms nb nl pl pt ro ru sk sl sq sr
@@ -33,25 +29,7 @@ export interface Meanings {
   isFiller: boolean
 }
 
-const calendars = new Map<string, ReadonlyMap<string, Meanings>>()
 let vocabulary: Map<string, Map<string, Meanings>> | undefined
-
-/** Knows the names of months and weekdays without loading a language. */
-export function isEnglishName(word: string): boolean {
-  return ENGLISH.test(word)
-}
-
-/** Whether one language other than English has most of the words, or their starts, in its dates. */
-export function areCalendarNames(words: readonly string[], among: 'common' | 'all'): boolean {
-  const folded = words.map((word) => wordsOf(word).join(''))
-  const hasMost = (language: string): boolean => {
-    const names = [...calendarOf(language).keys()]
-    const starts = names.map((name) => name.normalize('NFC').slice(0, 3).normalize('NFD'))
-    const known = new Set([...names, ...starts])
-    return folded.filter((word) => known.has(word)).length * 3 > words.length * 2
-  }
-  return COMMON.some(hasMost) || (among === 'all' && allLanguages().some(hasMost))
-}
 
 /** Returns the meanings of a word in each language with the Gregorian calendar. */
 export function meaningsOf(word: string): ReadonlyMap<string, Meanings> {
@@ -69,20 +47,12 @@ function languageOf(locale: string): string {
   return locale.replace(/-.*/, '')
 }
 
-function allLanguages(): string[] {
-  const letters = Array.from({ length: 26 }, (_, at) => String.fromCharCode(97 + at))
-  return Intl.DateTimeFormat.supportedLocalesOf(letters.flatMap((a) => letters.map((b) => a + b)))
-}
-
 function calendarOf(language: string): ReadonlyMap<string, Meanings> {
-  const known = calendars.get(language)
-  if (known !== undefined) return known
   const words = new Map<string, Meanings>()
   const regions = GREGORIAN.filter((locale) => languageOf(locale) === language)
   for (const locale of new Set([language, ...regions]))
     for (const style of STYLES)
       addWords(words, new Intl.DateTimeFormat(locale, { ...style, timeZone: 'UTC' }))
-  calendars.set(language, words)
   return words
 }
 

@@ -1,15 +1,15 @@
 /**
  * The words, numbers and signs of a cell. The readers of dates and numbers share them, and each has
- * its own policy: `columns` takes plain formats, `conversion` is strict, and `order` is generous.
+ * its own policy: `columns` takes plain formats, and `conversion` those that people write.
  * DuckDB runs the patterns of `columns` over whole files, so those share only signs and words.
  */
 
-export const WORD = /[\p{L}\p{M}]+/gu
+const WORD = /[\p{L}\p{M}]+/gu
 /** Spaces and apostrophes that separate thousands. They cannot be mistaken for a decimal sign. */
 export const GAPS = " '\u2019\u00a0\u2009\u202f"
 export const UNICODE_MINUS = '\u2212'
 /** With its separators of thousands, its fraction and its exponent. */
-export const NUMBER = new RegExp(
+const NUMBER = new RegExp(
   String.raw`(?:\d+|(?<![\p{L}\d])(?=\.\d))(?:[.,]\d+|[${GAPS}]\d{3}(?!\d))*(?:[ed][-+]?\d+$)?`,
   'giu',
 )
@@ -17,29 +17,14 @@ export const CURRENCY_CODES: ReadonlySet<string> = new Set(Intl.supportedValuesO
 /** Some currencies have an abbreviation instead of a sign. */
 const CURRENCY = /\p{Sc}|^\W*(?:kr|Rs|S?Fr|Rp|RM|zł|Kč|Ft|R(?= ))[. ]*[-()]?$/u
 
-/** Drops invisible characters, and writes spaces and the minus sign as in ASCII. */
+/** Drops invisible characters, and writes spaces, wide signs and the minus sign as in ASCII. */
 export function tidied(cell: string): string {
   return cell
     .replaceAll(/\p{Cf}/gu, '')
     .replaceAll(/\s+/g, ' ')
+    .replaceAll(/[\uff01-\uff5e]/g, (wide) => wide.normalize('NFKC'))
     .replaceAll(UNICODE_MINUS, '-')
     .trim()
-}
-
-/** Tidies a cell, and writes the digits and dashes of any script as in ASCII. */
-export function withAsciiDigits(cell: string): string {
-  if (/^[ -~]*$/.test(cell)) return cell.trim()
-  return tidied(cell.normalize('NFKC'))
-    .replaceAll('\u066c', '')
-    .replaceAll('\u066b', '.')
-    .replace(/\p{Pd}/gu, '-')
-    .replace(/(?!\d)\p{Nd}/gu, (digit) => {
-      // Unicode keeps the ten digits of each script in a row.
-      const code = digit.codePointAt(0) ?? 0
-      let value = 0
-      while (/\p{Nd}/u.test(String.fromCodePoint(code - value - 1))) value++
-      return String(value % 10)
-    })
 }
 
 /** Returns the words in one case, as the calendars have them. */

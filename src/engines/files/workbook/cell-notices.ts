@@ -4,8 +4,6 @@ import { cellReference } from './cells.ts'
 import { type Finding, hasValue, type Tally } from './column-tally.ts'
 import type { SheetColumn } from './sheet-survey.ts'
 
-const NUMBER_OR_DATE = /^ *-?(?:0|[1-9]\d*)(?:[-.,/]\d+)* *$/
-
 /**
  * @param type the type of the column in the table
  * @param isTypeSet whether the settings chose it
@@ -20,7 +18,6 @@ export function cellNotices(
   const report = (
     finding: Finding,
     kind: string,
-    isDoubt: boolean,
     describe: (cells: string, first: Tally) => readonly [message: string, nextStep: string],
   ): void => {
     const first = tally.get(finding)
@@ -28,35 +25,44 @@ export function cellNotices(
     const { line, count } = first
     const cells = cellReference(line, column) + (count > 1 ? ` and ${count - 1} more` : '')
     const [message, nextStep] = describe(cells, first)
-    notices.push({ kind, message, nextStep, file, line, column: name, isDoubt })
+    notices.push({
+      kind,
+      message,
+      nextStep,
+      file,
+      line,
+      column: name,
+      ...(kind === 'stray-text' && { isDoubt: false }),
+    })
   }
   const setType = `types.${name} of the table`
 
-  report('error', 'error-cells', true, (cells) => [
+  report('error', 'error-cells', (cells) => [
     `Cells with an error are null in column ${name}: ${cells}.`,
     'Correct them in Excel and save the workbook.',
   ])
-  report('formula', 'formulas-without-results', true, (cells) => [
+  report('formula', 'formulas-without-results', (cells) => [
     `Formulas whose results were not saved are null in column ${name}: ${cells}.`,
     'Open the workbook in Excel or LibreOffice, and save it.',
   ])
-  report('rounded', 'cut-times', false, (cells) => [
+  report('rounded', 'cut-times', (cells) => [
     `Times are rounded to milliseconds, as Excel shows them, in column ${name}: ${cells}.`,
     'To keep all digits, store the times as texts.',
   ])
+  if (isTypeSet) return notices
   if (type === 'BIGINT')
-    report('cut', 'cut-numbers', !isTypeSet, (cells) => [
+    report('cut', 'cut-numbers', (cells) => [
       `Excel keeps 15 digits of a number, so that those in ${cells} may have lost some.`,
       `Format the column as text in Excel and enter the numbers again, or set ${setType} to BIGINT.`,
     ])
-  if (isTypeSet) return notices
-  if (type !== 'VARCHAR') {
-    report('padded', 'leading-zeros', true, (cells, { text }) => [
-      `Column ${name} has numbers without the leading zeros that the workbook shows, such as ${text} in ${cells}.`,
-      `Set ${setType} to VARCHAR to keep the zeros, or to ${type}.`,
+  if (type === 'VARCHAR')
+    report('padded', 'leading-zeros', (cells, { text }) => [
+      `Column ${name} is text, to keep the leading zeros that the workbook shows, such as ${text} in ${cells}.`,
+      `For numbers, set ${setType} to BIGINT or DOUBLE.`,
     ])
+  else {
     const marks = [...(tally.get('mark')?.distinct ?? [])]
-    report('mark', 'missing-marks', marks.length > 1, (cells, { text }) => [
+    report('mark', 'missing-marks', (cells, { text }) => [
       `Marks such as "${marks.join('" and "') || text}" are null in column ${name}: ${cells}.`,
       `To keep them, set ${setType} to VARCHAR.`,
     ])
@@ -67,18 +73,10 @@ export function cellNotices(
   const [rarest, second] = kinds.sort(([, a], [, b]) => a.count - b.count)
   if (rarest === undefined) return notices
   const [finding, { text }] = rarest
-  const texts = tally.get('text')
-  const hasOnlyFigures = texts?.figures === texts?.count
-  const hasMeasures = hasOnlyFigures && (texts?.measures ?? 0) > 0
-  if (second !== undefined || finding === 'digits') {
-    report(finding, 'stray-text', false, (cells) => [
+  if (second !== undefined || finding === 'digits')
+    report(finding, 'stray-text', (cells) => [
       `Column ${name} is text, because no other type holds all its cells, such as "${text.slice(0, 80)}" in ${cells}.`,
       `Correct these cells, or set ${setType}.`,
-    ])
-  } else if (finding === 'text' && (hasMeasures || NUMBER_OR_DATE.test(text)))
-    report('text', 'stored-as-text', false, () => [
-      `Column ${name} is text, because the workbook stores "${text.slice(0, 80)}" and its other cells so.`,
-      `Set ${setType}: to a type of numbers or dates, or to VARCHAR.`,
     ])
   return notices
 }

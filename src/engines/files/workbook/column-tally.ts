@@ -11,11 +11,6 @@ export type Finding = CellKind | 'mark' | 'cut' | 'padded' | 'rounded'
 
 export interface Tally {
   count: number
-  /** The sum of the cells, if they are numbers; otherwise 0. */
-  sum: number
-  /** The texts that are spelled like numbers or dates, and those that are no codes either. */
-  figures: number
-  measures: number
   /** The first cell. */
   readonly line: number
   readonly text: string
@@ -25,10 +20,6 @@ export interface Tally {
 
 export type ColumnTally = Map<Finding, Tally>
 
-const FIGURE = /^[-+−($€£¥\s]{0,4}\d[-\d.,:/'\s]{0,40}(?:[A-Z][a-z]{2}[- ]\d{2,4}|[$€£¥%)]{0,2})$/
-const AMOUNT = /[$€£¥%]|^\D*\d+(?:[.,'\s]\d{3})*[.,]\d+\D*$/
-/** Unlike those in ISO 8601, these dates do not compare as texts with the dates of a query. */
-const LOCAL_DATE = /^(?:\d\d?[-./ ](?:\d\d?|[A-Za-z]{3})[-./ ]\d{4}|\d+\/\d\d?\/\d\d?)\b/
 const CUT_INTEGER = /^-?\d{16,}$/
 
 /** Whether a cell is a text that stands for no value among numbers or dates. */
@@ -41,18 +32,10 @@ export function countCell(column: ColumnTally, cell: Cell, line: number): void {
   const count = (finding: Finding, text = cell.text): void => {
     let tally = column.get(finding)
     if (tally === undefined)
-      column.set(
-        finding,
-        (tally = { count: 0, sum: 0, figures: 0, measures: 0, line, text, distinct: new Set() }),
-      )
+      column.set(finding, (tally = { count: 0, line, text, distinct: new Set() }))
     tally.count++
     if (tally.distinct.size < DISTINCT_MAX && text.trim() !== '')
       tally.distinct.add(text.trim().slice(0, 80))
-    if (finding === 'text' && FIGURE.test(text)) {
-      tally.figures++
-      if (AMOUNT.test(text) || LOCAL_DATE.test(text)) tally.measures++
-    }
-    if (finding === 'integer' || finding === 'number') tally.sum += Number(text)
   }
   count(isMark(cell) ? 'mark' : kind)
   if (kind === 'integer' && CUT_INTEGER.test(cell.text)) count('cut')

@@ -1,5 +1,5 @@
 /** Tells the last rows of a sheet's table from the remarks and totals below it. */
-import { isOnlyTotal, looksLikeTotal } from '../text/total-row.ts'
+import { looksLikeTotal } from '../text/total-row.ts'
 import type { Cell, SheetRow } from './cells.ts'
 import { cellTallies, type ColumnTally, hasValue, isMark } from './column-tally.ts'
 
@@ -9,9 +9,6 @@ export interface RowsAbove {
   readonly count: number
   readonly tallies: ReadonlyMap<number, ColumnTally>
 }
-
-/** Fewer numbers equal their sum by chance too often. */
-const SUMMANDS_MIN = 3
 
 /**
  * Whether a row is no part of the table, should no other row follow it.
@@ -37,28 +34,10 @@ export function mayBeHeader({ cells }: SheetRow, above: RowsAbove): boolean {
   )
 }
 
-/** @param above includes the row itself */
-export function mayBeTotal(row: SheetRow, above: RowsAbove): boolean {
-  const leftmost = above.header?.cells[0]?.column ?? 0
-  const summands = above.count - 1
-  const isSum = ({ column, text }: Cell): boolean => {
-    const tallies = [...(above.tallies.get(column)?.values() ?? [])]
-    const others = tallies.reduce((total, { sum }) => total + sum, -Number(text))
-    return Math.abs(others - Number(text)) < Math.abs(others) * 1e-9
-  }
-  if (hasTotalLabel(row)) {
-    const [label, ...others] = row.cells
-    const isPlain =
-      isOnlyTotal({ cells: [label?.text ?? ''] }) && others.every(({ kind }) => kind !== 'text')
-    const hasGaps = row.cells.length < (above.header?.cells.length ?? 0)
-    return isPlain || hasGaps || others.some((cell) => cell.kind === 'formula' || isSum(cell))
-  }
-  return (
-    summands >= SUMMANDS_MIN &&
-    row.cells[0]?.column !== leftmost &&
-    isAlwaysFilled(leftmost, { ...above, count: summands }) &&
-    row.cells.every(isSum)
-  )
+/** Whether a last row looks like a total, whatever its numbers are. */
+export function mayBeTotal(row: SheetRow, { header }: RowsAbove): boolean {
+  const hasGaps = row.cells.length < (header?.cells.length ?? 0)
+  return hasTotalLabel(row) && (hasGaps || row.cells.some(({ kind }) => kind === 'formula'))
 }
 
 function hasTotalLabel({ cells }: SheetRow): boolean {

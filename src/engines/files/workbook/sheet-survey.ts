@@ -3,6 +3,7 @@ import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { columnNames } from '../columns/column-names.ts'
 import { ColumnSums } from '../text/column-sums.ts'
 import { resemblesHeader } from '../text/second-header.ts'
+import { keepsTotals } from '../text/total-row.ts'
 import { type CellRange, cellReference, type SheetRow } from './cells.ts'
 import { cellTallies, type ColumnTally, countCell } from './column-tally.ts'
 import { mayBeFootnote, mayBeHeader, mayBeTotal, type RowsAbove } from './sheet-end.ts'
@@ -18,6 +19,8 @@ export interface SheetColumn {
 export interface SurveyedSheet {
   readonly columns: readonly SheetColumn[]
   readonly notices: readonly TableNotice[]
+  /** The rows that surely are totals, and that this pass has kept. */
+  readonly totals: readonly number[]
 }
 
 const FOOTNOTES_MAX = 10
@@ -40,14 +43,19 @@ export class SheetSurvey {
   #footer: SheetRow[] = []
   /** Remarks and totals. They are rows only if the table goes on. */
   #footnotes: SheetRow[] = []
-  readonly #repeatedHeaders = { count: 0, first: [] as SheetRow[] }
+  readonly #leftOut: ReadonlySet<number>
+  readonly #firstRows: SheetRow[] = []
   #hasSecondHeader = false
   readonly #tallies = new Map<number, ColumnTally>()
   readonly #sums = new ColumnSums()
   readonly #notices: TableNotice[] = []
 
-  /** @param file the name of the workbook and the sheet, for notices */
-  constructor(file: string, settings: TableSettings) {
+  /**
+   * @param file the name of the workbook and the sheet, for notices
+   * @param leftOut the `totals` that an earlier pass over the sheet has found
+   */
+  constructor(file: string, settings: TableSettings, leftOut: readonly number[]) {
+    this.#leftOut = new Set(leftOut)
     this.#file = file
     this.#settings = settings
   }
@@ -104,10 +112,7 @@ export class SheetSurvey {
   }
 
   #place(row: SheetRow): SheetRow[] {
-    if (this.#repeatsHeader(row)) {
-      if (this.#repeatedHeaders.count++ < NAMED_ROWS_MAX) this.#repeatedHeaders.first.push(row)
-      return []
-    }
+    if (this.#repeatsHeader(row) || this.#leftOut.has(row.line)) return []
     const isSetOff = row.line - this.#footnotes.length > (this.#last?.line ?? Infinity) + 1
     const canWait =
       this.#last !== null &&
@@ -128,26 +133,31 @@ export class SheetSurvey {
         this.#tallies.set(cell.column, tally)
         countCell(tally, cell, line)
       }
-      this.#sums.add(texts)
+      this.#sums.add(texts, line)
     }
     this.#firstLine = Math.min(this.#firstLine, row.line)
+    if (this.#firstRows.length < NAMED_ROWS_MAX) this.#firstRows.push(row)
     this.#last = row
     return rows
   }
 
   #reportSecondHeader(rows: readonly SheetRow[]): void {
     const textsOf = (row: SheetRow | null): string[] => row?.cells.map(({ text }) => text) ?? []
+    const above = [...new Set([...this.#firstRows, this.#last])].map((row) => ({
+      line: row?.line ?? 0,
+      cells: textsOf(row),
+    }))
     const header = rows.find(
       (row) =>
         mayBeHeader(row, this.#above) ||
-        resemblesHeader(textsOf(row), textsOf(this.#header), textsOf(this.#last)),
+        resemblesHeader(textsOf(row), textsOf(this.#header), above),
     )
     if (header === undefined || this.#hasSecondHeader) return
     this.#hasSecondHeader = true
     this.#doubt(
       'second-table',
       header.line,
-      `Row ${header.line} is a row, but may be the header of another table.`,
+      `Row ${header.line} may be a row, or the header of another table.`,
       'Move that table to a sheet of its own, or set footer of the table to leave it out.',
     )
   }
@@ -171,45 +181,52 @@ export class SheetSurvey {
         `Row ${line} stands below the table and is left out.`,
         `Set footer of the table to ${footer} if that is right, or to 0 if not.`,
       )
-    const { count, first } = this.#repeatedHeaders
-    for (const [index, { line }] of first.entries()) {
-      const others = index === first.length - 1 ? count - first.length : 0
-      const more = others === 0 ? '' : ` So are ${others} later rows.`
-      const message = `Row ${line} repeats the header and is left out.${more}`
-      this.#doubt('repeated-header', line, message, 'Delete the row.')
-    }
-    const isEndSet = this.#settings.footer !== undefined
-    const isSum = this.#tallies.size > 1 && this.#sums.endsWithTotal
-    if (this.#last !== null && !isEndSet && (isSum || mayBeTotal(this.#last, this.#above)))
-      this.#doubt(
-        'total-row',
-        this.#last.line,
-        `Row ${this.#last.line} may sum up the others, but is a row like them.`,
-        `Set footer of the table to ${Math.max(footer, 0) + 1} if it is a total, or to 0 if not.`,
-      )
+    const isOpen = this.#tallies.size > 1 && !keepsTotals(this.#settings)
+    const totals = isOpen ? this.#reportTotals(Math.max(footer, 0) + 1) : []
     const columns = this.#columns()
     this.#reportMerged(columns)
-    return { columns, notices: this.#notices }
+    return { columns, notices: this.#notices, totals }
   }
 
-  /** Reports the first merged range that leaves a cell of the table null. */
+  /** Returns the sure totals. They are doubts too, until another pass has left them out. */
+  #reportTotals(footer: number): readonly number[] {
+    const isEndSet = this.#settings.footer !== undefined
+    const { sure, doubted } = this.#sums.finish(isEndSet)
+    const isOdd = this.#last !== null && !isEndSet && mayBeTotal(this.#last, this.#above)
+    const lines = new Set([...sure, ...doubted, ...(isOdd ? [this.#last?.line ?? 0] : [])])
+    for (const line of [...lines].slice(0, NAMED_ROWS_MAX))
+      this.#doubt(
+        'total-row',
+        line,
+        `Row ${line} may be a row, or a total.`,
+        `Delete it, or set footer of the table: to ${footer} for a last total, or to 0 if all are rows.`,
+      )
+    for (const line of [...this.#leftOut].slice(0, NAMED_ROWS_MAX)) {
+      const message = `Row ${line} is left out as a total, which adds up other rows.`
+      const nextStep = 'To keep such rows, set footer of the table to 0.'
+      this.#doubt('total-row', line, message, nextStep, { isDoubt: false })
+    }
+    return sure
+  }
+
+  /** Reports the merged ranges that leave cells of the table null: the first in each column. */
   #reportMerged(columns: readonly SheetColumn[]): void {
     const lastLine = this.#last?.line ?? 0
-    const range = this.#merged.find(({ top, bottom, left, right }) => {
-      if (bottom < this.#firstLine || top > lastLine) return false
-      const firstNull = Math.min(bottom, lastLine) > top ? left : left + 1
-      return columns.some(({ column }) => firstNull <= column && column <= right)
-    })
-    if (range === undefined) return
-    const { top, bottom, left, right } = range
-    this.#notices.push({
-      kind: 'merged-values',
-      message: `Merged cells such as ${cellReference(top, left)}:${cellReference(bottom, right)} have their value in the first cell, and null in the others.`,
-      nextStep: 'If the value holds for all of them, unmerge the cells in Excel and fill each.',
-      file: this.#file,
-      line: top,
-      column: null,
-    })
+    const inTable = this.#merged.filter(({ top }) => top >= this.#firstLine && top <= lastLine)
+    for (const { name, column } of columns) {
+      const tall = inTable.find(({ top, bottom, left }) => left === column && bottom > top)
+      const range = tall ?? inTable.find(({ left, right }) => left === column && right > left)
+      if (range === undefined || this.#leftOut.has(range.top)) continue
+      const { top, bottom, left, right } = range
+      this.#doubt(
+        'merged-values',
+        top,
+        `Column ${name} has merged cells such as ${cellReference(top, left)}:${cellReference(bottom, right)}, of which only the first has the value.`,
+        'If the value holds for all of them, unmerge the cells in Excel and fill each.',
+        // Cells that are merged along a row mostly give a long text more room.
+        { column: name, ...(tall === undefined && { isDoubt: false }) },
+      )
+    }
   }
 
   /** The named columns, and those with cells that no empty column separates from them. */
@@ -246,8 +263,14 @@ export class SheetSurvey {
     )
   }
 
-  #doubt(kind: string, line: number, message: string, nextStep: string): void {
+  #doubt(
+    kind: string,
+    line: number,
+    message: string,
+    nextStep: string,
+    more: Partial<TableNotice> = {},
+  ): void {
     const file = this.#file
-    this.#notices.push({ kind, message, nextStep, file, line, column: null, isDoubt: true })
+    this.#notices.push({ kind, message, nextStep, file, line, column: null, ...more })
   }
 }

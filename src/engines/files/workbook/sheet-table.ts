@@ -79,7 +79,8 @@ export async function createSheetTable(
 
 /** Reports a column that is text only because its workbooks do not agree on a type. */
 function differingTypes({ name, type, parts, isTypeSet }: PlannedColumn): TableNotice[] {
-  if (type !== 'VARCHAR' || isTypeSet) return []
+  const isCode = [...parts.values()].some(({ tally }) => tally.has('padded'))
+  if (type !== 'VARCHAR' || isTypeSet || isCode) return []
   const [sheet, part] =
     [...parts].find(([, { tally }]) => typeOf([...tally.keys()]) !== 'VARCHAR') ?? []
   if (sheet === undefined || part === undefined) return []
@@ -91,7 +92,6 @@ function differingTypes({ name, type, parts, isTypeSet }: PlannedColumn): TableN
       file: sheet.name,
       line: null,
       column: name,
-      isDoubt: true,
     },
   ]
 }
@@ -128,7 +128,8 @@ function planColumn(
     if (settled.includes(kind) && type !== 'VARCHAR')
       return { ...column, ...texts, type, isTypeSet }
   }
-  const type = typeOf(findings)
+  const isCode = findings.includes('padded') && settings.accept?.includes('leading-zeros') !== true
+  const type = isCode ? 'VARCHAR' : typeOf(findings)
   // The only texts in a column of another type are marks for missing values.
   const convert = (text: string): string => (type === 'VARCHAR' ? text : 'NULL')
   return { ...column, type, isTypeSet, convert, notices: [] }
@@ -224,7 +225,6 @@ async function checkSetType(
       file: sheet.name,
       line: rounded.line,
       column: name,
-      isDoubt: true,
     },
   ]
 }

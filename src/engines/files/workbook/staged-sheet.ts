@@ -20,9 +20,11 @@ export async function stageSheet(
   rows: (onMerged: (range: CellRange) => void) => AsyncIterable<readonly SheetRow[]>,
   name: string,
   path: string,
-  { settings, signal }: ReadContext,
+  context: ReadContext,
+  leftOut: readonly number[] = [],
 ): Promise<StagedSheet> {
-  const survey = new SheetSurvey(name, settings)
+  const { settings, signal } = context
+  const survey = new SheetSurvey(name, settings, leftOut)
   const file = await open(path, 'w', 0o600)
   let written = 0
   let longest = DUCKDB_OBJECT_BYTES
@@ -43,6 +45,9 @@ export async function stageSheet(
     await file.close()
   }
   const surveyed = survey.finish()
+  // Totals show only after all rows.
+  if (leftOut.length === 0 && surveyed.totals.length > 0)
+    return await stageSheet(rows, name, path, context, surveyed.totals)
   const keys = surveyed.columns.flatMap(({ column }) => Object.values(stagedCell(column)))
   const types = ["line: 'BIGINT', filled: 'INTEGER[]'", ...keys.map((key) => `${key}: 'VARCHAR'`)]
   const [left, right] = [0, -1].map((at) => surveyed.columns.at(at)?.column ?? -1)

@@ -105,7 +105,6 @@ function sheetsPassedOver(
       kind: 'other-sheets',
       message: `The table has the sheet ${sheet.name} only, not ${names(others)}.`,
       nextStep: 'Save the other sheets as files of their own to query them.',
-      isDoubt: true,
     })
   if (hidden.length > 0)
     notices.push({

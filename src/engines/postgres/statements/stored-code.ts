@@ -129,7 +129,7 @@ WITH RECURSIVE stored AS (
     SELECT string_agg(DISTINCT CASE used[1]
       WHEN 'relid' THEN (SELECT quote_ident(relname) FROM pg_class WHERE oid = used[2]::oid)
       WHEN ':resulttype' THEN (SELECT string_agg(quote_ident(typname), ' ') FROM domains WHERE oid = used[2]::oid)
-      ELSE (SELECT quote_ident(proname) || '(' FROM pg_proc WHERE oid = used[2]::oid AND oid <> ${SET_CONFIG_OID}
+      ELSE (SELECT quote_ident(proname) || '()' FROM pg_proc WHERE oid = used[2]::oid AND oid <> ${SET_CONFIG_OID}
         AND (oid >= ${FIRST_USER_OID} OR provolatile <> 'i'))
     END, ' ') FROM regexp_matches(tree, '(funcid|fnoid|relid|:resulttype) ([0-9]+)', 'g') AS used
   ) FROM trees JOIN pg_class ON oid = relation

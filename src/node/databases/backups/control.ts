@@ -189,7 +189,7 @@ function placeOf(
   // The configuration file takes these, although no flag does.
   const settings: object = {
     ...(Object.keys(named).length > 0 && { tables: named }),
-    ...(all !== undefined && 'convertText' in all && { convertText: all.convertText }),
+    ...all,
     ...(strict && { strict }),
   }
   return {

@@ -23,7 +23,11 @@ export async function prepareFile(path: string, statements: readonly string[]): 
 }
 
 export function openEngine(path: string, more: Partial<DuckDbOptions> = {}): Promise<DuckDbEngine> {
-  return openDuckDb({
+  return openDuckDb({ ...engineOptions(path), ...more })
+}
+
+export function engineOptions(path: string): DuckDbOptions {
+  return {
     database: 'test',
     path,
     role: 'replica',
@@ -32,6 +36,5 @@ export function openEngine(path: string, more: Partial<DuckDbOptions> = {}): Pro
     tempDir: null,
     concurrentQueriesMax: 8,
     log: silentLog,
-    ...more,
-  })
+  }
 }

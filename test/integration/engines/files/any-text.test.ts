@@ -44,7 +44,8 @@ it('reads back any text in any dialect and encoding', async () => {
     const lines = [header, ...rows].map((row) => row.map(written).join(delimiter))
     const text = lines.join(lineEnd) + (endsLine ? lineEnd : '')
     const file = await reader.put('a.csv', Buffer.from(text, encoding as BufferEncoding))
-    expect((await reader.read([file])).rows).toEqual(rows.map((row) => row.join('|')))
+    const settings = { encoding: encoding.replace('utf', 'utf-') }
+    expect((await reader.read([file], settings)).rows).toEqual(rows.map((row) => row.join('|')))
   })
   await fc.assert(property, { numRuns: 80, seed: 1 })
 })

@@ -10,6 +10,7 @@ import {
 } from '../../../../src/engines/duckdb/raw-database.ts'
 import { sqlString } from '../../../../src/sql/quoting.ts'
 import type { TableNotice, TableSettings } from '../../../../src/engines/file-tables.ts'
+import { isRefusal } from '../../../../src/engines/files/verdicts.ts'
 
 /** `values` holds what the cells become, if that is another text. */
 type Case = [
@@ -162,12 +163,6 @@ const NOTICES: Notices[] = [
   [['2024-01-31 12:00Z', '2024-01-31 12:00'], '', { types: { v: 'VARCHAR' } }],
   [['1', 'NA', 'NA'], 'missing-marks'],
   [['DE', 'NA', '7', 'FR'], ''],
-  [['true', 'false', 'ture'], 'stray-text!'],
-  [['ture', 'TRUE', 'false'], 'stray-text!'],
-  [[...upTo(30).fill('true'), '1'], 'stray-text!'],
-  [['2024-01-31', '2024-02-30'], 'stray-text!'],
-  [[...upTo(28).map((day) => `${day}.02.2024`), '3O.01.2024'], 'stray-text!'],
-  [['10:15', '11:30', '12:75'], 'stray-text!'],
   [['10:15', '11:30', '25:10'], 'kept-as-text'],
   [['2024-01-31', '2024-02-01', 'TBD'], 'stray-text'],
   [['2024-01-31', '0000-00-00'], 'kept-as-text'],
@@ -199,28 +194,28 @@ const NOTICES: Notices[] = [
   [['2024.09', '2024.10'], 'merged-values!'],
   [['2024.09', '2024.10'], '', { types: { v: 'DOUBLE' } }],
   [['2024.09', '2024.10', '2024.50'], ''],
-  [['1', '-', '?'], 'missing-marks!'],
+  [['1', '-', '?'], 'missing-marks'],
   [['1', '-', '?'], 'missing-marks', { types: { v: 'BIGINT' } }],
   [['+49', '+1'], 'kept-as-text'],
   [['+2.300', '850'], 'ambiguous-numbers!', { types: { v: 'DOUBLE' } }],
   [['+2.300', '850'], '', { types: { v: 'DOUBLE' }, decimal: ',' }],
   [['+2.300', '0.5'], '', { types: { v: 'DOUBLE' } }],
-  [['2024-01-31 10:00'], 'cut-times!', { types: { v: 'TIME' } }],
+  [['2024-01-31 10:00'], 'cut-times', { types: { v: 'TIME' } }],
   [['1', '007'], 'kept-as-text'],
   [['t', 't'], 'kept-as-text'],
   [['12:00:00.1234567'], 'kept-as-text'],
-  [['19.99'], 'rounded-numbers!', { types: { v: 'BIGINT' } }],
+  [['19.99'], 'rounded-numbers', { types: { v: 'BIGINT' } }],
   [['19.00', '1.5e3'], '', { types: { v: 'BIGINT' } }],
-  [['1,234.567'], 'rounded-numbers!', { types: { v: 'DECIMAL(18,2)' } }],
+  [['1,234.567'], 'rounded-numbers', { types: { v: 'DECIMAL(18,2)' } }],
   [['1,234.560'], '', { types: { v: 'DECIMAL(18,2)' } }],
-  [['9007199254740993'], 'rounded-numbers!', { types: { v: 'DOUBLE' } }],
-  [['16777217'], 'rounded-numbers!', { types: { v: 'FLOAT' } }],
-  [['2024-01-31 10:00'], 'cut-times!', { types: { v: 'DATE' } }],
+  [['9007199254740993'], 'rounded-numbers', { types: { v: 'DOUBLE' } }],
+  [['16777217'], 'rounded-numbers', { types: { v: 'FLOAT' } }],
+  [['2024-01-31 10:00'], 'cut-times', { types: { v: 'DATE' } }],
   [['2024-01-31 00:00:00'], '', { types: { v: 'DATE' } }],
 ]
 
 function kinds(notices: readonly TableNotice[]): string {
-  return notices.map(({ kind, isDoubt }) => kind + (isDoubt === true ? '!' : '')).join(' ')
+  return notices.map((notice) => notice.kind + (isRefusal(notice) ? '!' : '')).join(' ')
 }
 
 const listed = (cells: readonly string[]): string =>

@@ -11,8 +11,8 @@ describe('empty texts beside nulls', () => {
 
   it.each([
     ['id,name\n1,""\n2,\n3,x\n', '1| 2|NULL 3|x'],
-    ['id,name\n1,""\n,\n3,x\n', '1| NULL|NULL 3|x'],
-    ['id,name\n"",""\n,x\n3,x\n', 'NULL|NULL NULL|x 3|x'],
+    ['id,name\n1,""\n2,\n,x\n', '1| 2|NULL NULL|x'],
+    ['id,name\n"",y\n,x\n3,x\n', 'NULL|y NULL|x 3|x'],
     ['"id","name"\n"1",""\n\n"2","x"\n', '1|NULL 2|x'],
     ['id,name\n1,a\n2,b\n3,""', '1|a 2|b 3|NULL'],
     ['name\nx\n\n""\ny\n', 'x NULL  y'],

@@ -23,7 +23,6 @@ const TABLES: ReadonlyArray<readonly [string | Buffer, string, readonly string[]
   ['\ufeff[{"a":1},\n{"a":2}]', 'a BIGINT', ['1', '2']],
   [Buffer.from('\ufeff{"a":"é"}\n', 'utf16le'), 'a VARCHAR', ['é']],
   [Buffer.from('\ufeff{"a":"é"}\n', 'utf16le').swap16(), 'a VARCHAR', ['é']],
-  [Buffer.from('[{"a":"é"}]', 'latin1'), 'a VARCHAR', ['é']],
   ['[1,2]', 'json BIGINT', ['1', '2']],
   ['[{"a":1}]\n[{"a":2}]\n', 'json STRUCT(a BIGINT)[]', ["[{'a': 1}]", "[{'a': 2}]"]],
   ['[\n{"a":1}]\n[\n{"a":2}]', 'json STRUCT(a BIGINT)[]', ["[{'a': 1}]", "[{'a': 2}]"]],
@@ -218,7 +217,7 @@ describe('JSON files', () => {
     const { columns, rows } = await read({
       'year=2023/a[1].json': '[{"a":1}]',
       'year=2023/a1.jsonl.gz': gzipSync('{"b":"x"}\n{"a":1.5}\n'),
-      'year=2024/old.json': Buffer.from('[{"b":"é"}]', 'latin1'),
+      'year=2024/old.json': Buffer.from('\ufeff[{"b":"é"}]', 'utf16le'),
     })
     expect(columns).toBe('a DOUBLE, b VARCHAR, year BIGINT')
     expect(rows).toEqual(['1|null|2023', 'null|x|2023', '1.5|null|2023', 'null|é|2024'])
@@ -232,11 +231,9 @@ describe('JSON files', () => {
     expect(complete).toMatchObject({ rows: ['1', 'NaN'], table: { notices: [] } })
   })
 
-  it('reports the encoding, and takes another one from the settings', async () => {
+  it('takes another encoding than UTF-8 only from the settings', async () => {
     const content = Buffer.from('[{"a":"\xb3"}]', 'latin1')
-    const assumed = await read({ 'a.json': content })
-    expect(assumed).toMatchObject({ rows: ['³'], table: { encodings: ['windows-1252'] } })
-    expect(assumed.table.notices).toMatchObject([{ kind: 'assumed-encoding', file: 'a.json' }])
+    await expect(read({ 'a.json': content })).rejects.toThrow('the text is not UTF-8')
     const configured = await read({ 'a.json': content }, { encoding: 'iso-8859-2' })
     expect(configured).toMatchObject({
       rows: ['ł'],
@@ -302,7 +299,7 @@ describe('JSON files', () => {
     [{ 'a.json': '[{"a":19.99}]' }, { types: { a: 'BIGINT' } }, 'rounded-numbers'],
     [{ 'a.jsonl': '{"a":1}\n5\n' }, {}, 'not-a-record'],
   ])('has a doubt about %j', async (files, settings, kind) => {
-    expect((await read(files, settings)).table.notices).toMatchObject([{ kind, isDoubt: true }])
+    expect((await read(files, settings)).table.notices).toMatchObject([{ kind }])
   })
 
   /** Lines of a file, lines added to it, and whether these fit the table that the others make. */
@@ -335,7 +332,12 @@ describe('JSON files', () => {
     const lines = rows.map((row) => row.join('|'))
     if (!fits) return expect(lines).toEqual(before.rows)
     const anew = await read({ 'a.jsonl': old + added })
-    expect(after).toEqual(anew.table)
+    // A file that grows is a log, whose incomplete line is no doubt.
+    const places = (table: ReadTable) => table.notices.map(({ kind, line }) => [kind, line])
+    expect({ ...after, notices: after && places(after) }).toEqual({
+      ...anew.table,
+      notices: places(anew.table),
+    })
     expect(lines).toEqual(anew.rows)
   })
 })

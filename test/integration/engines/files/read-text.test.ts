@@ -3,6 +3,7 @@ import { gzipSync, zstdCompressSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { TextReader } from './text-reader.ts'
 import { TEXT_SAMPLES } from './text-samples.ts'
+import { isRefusal } from '../../../../src/engines/files/verdicts.ts'
 
 describe('readTextFiles', () => {
   let reader: TextReader
@@ -26,7 +27,7 @@ describe('readTextFiles', () => {
 
   it.each([
     ['a.csv', ',', '#2,a\n', ['#2|a'], []],
-    ['a.csv', ',', ',\n2,"C:\\"\n', ['|', '2|C:\\'], []],
+    ['a.csv', ',', ',\n2,"C:\\"\n', ['2|C:\\'], ['line-below-table']],
     ['a.csv', ',', '2\n', ['2|'], ['line-too-short']],
     ['a.csv', ',', '2,"a\n3,b"\n', ['2|a\n3,b'], ['rows-in-cell']],
     ['a.csv', ',', 'id,note\n2,a\n', ['2|a'], ['repeated-header']],
@@ -112,7 +113,7 @@ describe('readTextFiles', () => {
     [['31/12/2024', '12/31/2024', '02/03/2024'], 'day VARCHAR', 'mixed-dates'],
   ])('doubts the order of day and month in the files %j', async (days, columns, kind) => {
     const files = await Promise.all(days.map((day) => reader.put('a.csv', `day\n${day}\n`)))
-    const notices = [{ kind, isDoubt: true }]
+    const notices = [{ kind }]
     expect(await reader.read(files)).toMatchObject({ columns, table: { notices } })
   })
 
@@ -129,7 +130,7 @@ it('names a line of a long file whose surplus cell is empty', async () => {
   const file = await reader.put('a.csv', `a,b,c\n${half}six, and,seven,\n${half}`)
   const { table } = await reader.read([file])
   await reader.close()
-  expect(table.notices).toMatchObject([{ line: 40_002, isDoubt: true }])
+  expect(table.notices).toMatchObject([{ line: 40_002, kind: 'line-too-long' }])
 })
 
 it.each([
@@ -140,5 +141,5 @@ it.each([
   const file = await reader.put('a.csv', `name,amount\n${lines.repeat(80_000)}${total}\n`)
   const { table } = await reader.read([file])
   await reader.close()
-  expect(table.notices).toMatchObject([{ kind: 'total-row', isDoubt: true }])
+  expect(table.notices.filter(isRefusal)).toMatchObject([{ kind: 'total-row' }])
 })

@@ -24,10 +24,15 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
     of: 'Windows-1252',
     text: latin1('id;name\n1;Zoë\n2;Ann\n'),
     ...PEOPLE,
-    notices: ['guessed-encoding'],
+    settings: { encoding: 'windows-1252' },
   },
   { of: 'UTF-16', text: utf16('\ufeffid\tname\r\n1\tZoë\r\n2\tAnn\r\n'), ...PEOPLE },
-  { of: 'UTF-16 without a mark', text: utf16('id,name\n1,Zoë\n2,Ann'), ...PEOPLE },
+  {
+    of: 'UTF-16 without a mark',
+    text: utf16('id,name\n1,Zoë\n2,Ann'),
+    ...PEOPLE,
+    settings: { encoding: 'utf-16le' },
+  },
   {
     of: 'UTF-16 with the high byte first',
     text: utf16('\ufeffid,name\n1,Zoë\n2,Ann').swap16(),
@@ -45,7 +50,7 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
     text: Buffer.concat([Buffer.from('id,name\n1,Zoë é è à ü\n2,'), latin1('é\n')]),
     columns: 'id BIGINT, name VARCHAR',
     rows: ['1|Zoë é è à ü', '2|\ufffd'],
-    notices: ['damaged-letters 3'],
+    settings: { accept: ['damaged-letters'] },
   },
   { of: 'Windows line ends', text: 'id,name\r\n1,Zoë\r\n2,Ann\r\n', ...PEOPLE },
   { of: 'old Mac line ends', text: 'id,name\r1,Zoë\r2,Ann\r', ...PEOPLE },
@@ -125,10 +130,10 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
     notices: ['line-above-table 1'],
   },
   {
-    of: 'a total that could be a value',
+    of: 'a total',
     text: 'region,sum\nnorth,5\nsouth,7\nTotal,12\n',
     columns: 'region VARCHAR, sum BIGINT',
-    rows: ['north|5', 'south|7', 'Total|12'],
+    rows: ['north|5', 'south|7'],
     notices: ['total-row 4'],
   },
   {
@@ -136,7 +141,7 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
     text: 'name,sum\nnorth,5\nsouth,7\n\n(2 rows)\n',
     columns: 'name VARCHAR, sum BIGINT',
     rows: ['north|5', 'south|7'],
-    notices: ['line-left-out 5'],
+    notices: ['line-below-table 5'],
   },
   {
     of: 'comments',

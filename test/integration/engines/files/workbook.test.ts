@@ -8,6 +8,7 @@ import type { ReadTable } from '../../../../src/engines/files/types.ts'
 import { listSheets, readWorkbooks } from '../../../../src/engines/files/workbook/workbook.ts'
 import { openDatabase, runStatement, strings } from '../../../../src/engines/duckdb/raw-database.ts'
 import { row, workbook, type WorkbookOptions, zip } from '../../../support/workbook.ts'
+import { isRefusal, verdictOn } from '../../../../src/engines/files/verdicts.ts'
 
 type Cell = string | number | boolean | null
 
@@ -158,7 +159,7 @@ const LAYOUTS: ReadonlyArray<
     ],
     {},
     'a,b 1,2 3,4',
-    'repeated-header 3',
+    '',
   ],
   [
     'a total',
@@ -168,8 +169,8 @@ const LAYOUTS: ReadonlyArray<
       ['Total', 2],
     ],
     {},
-    'a,b x,2 Total,2',
-    'total-row 3',
+    'a,b x,2',
+    '',
   ],
   [
     'a remark beside the end',
@@ -191,7 +192,7 @@ const LAYOUTS: ReadonlyArray<
     [AB, ['x', 2], ['Total net', 2]],
     {},
     'a,b x,2 Total net,2',
-    'total-row 3',
+    '',
   ],
   ['a remark below numbers', [AB, [1, 2], ['Source']], {}, 'a,b 1,2', 'line-below-table 3'],
   ['a remark further right', [AB, [1, 'x'], [], [null, 'By']], {}, 'a,b 1,x', 'line-below-table 4'],
@@ -257,8 +258,6 @@ const LAYOUTS: ReadonlyArray<
   ],
   ['some numbers as texts', [['a'], [1], ['2'], [3], ['4']], {}, 'a 1 2 3 4', 'stray-text 2'],
   ['a text among numbers', [['a'], [1], [2], ['soon']], {}, 'a 1 2 soon', 'stray-text 4'],
-  ['amounts as texts', [['a'], ['$5'], ['$10']], {}, 'a $5 $10', 'stored-as-text 2'],
-  ['dates as texts', [['a'], ['31.01.2024']], {}, 'a 31.01.2024', 'stored-as-text 2'],
   ['codes as texts', [['a'], ['10115'], ['01067']], {}, 'a 10115 01067', ''],
   ['decimal commas', [['a'], [1.234], ['1,5']], { decimal: ',' }, 'a 1.234 1.5', ''],
   [
@@ -319,13 +318,12 @@ describe('Excel workbooks', () => {
     const rows = [row(1, ['at']), ...times.map((time, at) => row(at + 2, [styled(2, time)]))]
     const { table } = await read(workbook([{ name: 'S', rows }], { formats: FORMATS }))
     expect(table.columns).toEqual([{ name: 'at', type: 'TIMESTAMP' }])
-    expect(table.notices).toMatchObject([{ kind: 'cut-times', line: 3, isDoubt: false }])
+    expect(table.notices).toMatchObject([{ kind: 'cut-times', line: 3 }])
   })
 
   it.each([
     ['A2:A3', [2]],
     ['A4:B4', [4]],
-    ['B2:C2', []],
     ['A1:B1', []],
     ['A7:B8', []],
     ['"<', []],
@@ -335,6 +333,7 @@ describe('Excel workbooks', () => {
     const after = `${gap}<mergeCells><mergeCell ref="${range}"/></mergeCells>${gap}`
     const { table } = await read(workbook([{ name: 'S', rows, after }]))
     expect(table.notices).toMatchObject(lines.map((line) => ({ kind: 'merged-values', line })))
+    expect(table.notices.some(isRefusal)).toBe(range === 'A2:A3')
   })
 
   it.each(COLUMNS)('reads %s', async (_, cells, type, values) => {
@@ -352,10 +351,10 @@ describe('Excel workbooks', () => {
     ['missing-marks', [1, '-', '?', 2], {}],
     ['cut-numbers', [1234567890123450000], {}],
     ['cut-times', [styled(2, 45322.5)], { types: { value: 'DATE' } }],
-  ])('has the doubt %s', async (kind, cells, settings) => {
+  ])('reports %s', async (kind, cells, settings) => {
     const rows = [row(1, ['key', 'value']), ...cells.map((cell, at) => row(at + 2, [at, cell]))]
     const { table } = await read(oneSheet(rows), undefined, settings)
-    expect(table.notices).toMatchObject([{ kind, isDoubt: true }])
+    expect(table.notices).toMatchObject([{ kind }])
   })
 
   it('has no doubt about a few numbers and their category', async () => {
@@ -372,20 +371,16 @@ describe('Excel workbooks', () => {
     ['000.0', -1.25, '-001.25'],
     ['00000', 12345, '12345'],
     ['#,##0.00', 0.5, '0.5'],
-  ])(
-    'doubts any zeros that %s shows before %d, and keeps them as text',
-    async (code, value, shown) => {
-      const content = oneSheet([row(1, ['zip']), row(2, [styled(1, value)])], { formats: [code] })
-      const { notices } = (await read(content)).table
-      expect(notices).toMatchObject(
-        shown === String(value) ? [] : [{ kind: 'leading-zeros', isDoubt: true }],
-      )
-      expect(await read(content, undefined, { types: { zip: 'VARCHAR' } })).toMatchObject({
-        rows: [[shown]],
-        table: { notices: [] },
-      })
-    },
-  )
+  ])('keeps any zeros that %s shows before %d', async (code, value, shown) => {
+    const content = oneSheet([row(1, ['zip']), row(2, [styled(1, value)])], { formats: [code] })
+    const { table, rows } = await read(content)
+    expect(rows).toEqual([[shown]])
+    expect(table.notices).toMatchObject(shown === String(value) ? [] : [{ kind: 'leading-zeros' }])
+    expect(await read(content, undefined, { types: { zip: 'VARCHAR' } })).toMatchObject({
+      rows: [[shown]],
+      table: { notices: [] },
+    })
+  })
 
   it('reads dates of the 1904 system', async () => {
     const rows = [row(1, ['key', 'day']), row(2, ['a', styled(1, 43860)])]
@@ -418,8 +413,8 @@ describe('Excel workbooks', () => {
     const { table, rows } = await read(content, undefined, settings)
     expect([table.columns.map(({ name }) => name), ...rows].join(' ')).toBe(expected)
     const found = table.notices.filter(
-      ({ isDoubt, kind }) =>
-        isDoubt === true || (doubts.includes('-text') && kind.endsWith('-text')),
+      (notice) =>
+        verdictOn(notice) !== null || (doubts.includes('-text') && notice.kind.endsWith('-text')),
     )
     expect(found.map(({ kind, line }) => `${kind} ${line}`).join()).toBe(doubts)
   })
@@ -436,7 +431,7 @@ describe('Excel workbooks', () => {
     const { signal } = new AbortController()
     const context = { connection, scratchDir, target: 'two', settings: {}, signal }
     const { notices } = await readWorkbooks(files, { ...context, onProgress: () => undefined })
-    expect(notices).toMatchObject([{ kind: 'types-differ', column: 'v', isDoubt: true }])
+    expect(notices).toMatchObject([{ kind: 'types-differ', column: 'v' }])
   })
 
   it('distrusts a result of 0 from a writer that asks for a calculation', async () => {

@@ -1,9 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import {
-  createDecoder,
-  decodeStoredSettings,
-  encodingOfStart,
-} from '../../../../src/base/files/text-encoding.ts'
+import { createDecoder, markedEncoding } from '../../../../src/base/files/text-encoding.ts'
+import { decodeStoredSettings } from '../../../../src/node/config/retired/wide-text.ts'
 
 const TEXT = 'id,név\n1,😀\n'
 
@@ -13,12 +10,13 @@ describe('text encodings', () => {
     ['utf-32le', '\ufeff'],
     ['utf-32be', ''],
     ['utf-32be', '\ufeff'],
-  ])('detects and decodes %s after %j, byte by byte', (encoding, mark) => {
+  ])('decodes %s after %j, byte by byte', (encoding, mark) => {
     const bytes = Buffer.from(
       Uint32Array.from(mark + TEXT, (letter) => letter.codePointAt(0) ?? 0).buffer,
     )
     if (encoding === 'utf-32be') bytes.swap32()
-    expect(encodingOfStart(bytes)).toBe(encoding)
+    expect(markedEncoding(bytes)).toBe(mark === '' ? undefined : encoding)
+    expect(decodeStoredSettings(bytes)).toBe(TEXT)
     const decoder = createDecoder(encoding)
     const pieces = Array.from(bytes, (byte) => decoder.decode(Buffer.of(byte), { stream: true }))
     expect(pieces.join('')).toBe(TEXT)

@@ -1,10 +1,9 @@
 import { DuckDBInstance } from '@duckdb/node-api'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-options.ts'
 import type { TableNotice, TableSettings } from '../../../../../src/engines/file-tables.ts'
-import { ALL_TABLES } from '../../../../../src/engines/files/table-options.ts'
+import { READERS } from '../../../../../src/engines/files/tables/table-readers.ts'
 import { sqlString } from '../../../../../src/sql/quoting.ts'
-import { collect, run } from '../../../../support/contracts/query-engine.ts'
 import { row, workbook } from '../../../../support/workbook.ts'
 import { DataFolder, rows } from './data-folder.ts'
 
@@ -22,7 +21,7 @@ const PERIODS = [
 const csv = (...cells: string[]): string =>
   `id,v\n${cells.map((cell, at) => `${at},"${cell}"\n`).join('')}`
 
-describe('convertText', () => {
+describe('the conversion of text', () => {
   let folder: DataFolder
   let engine: DuckDbEngine
   beforeEach(async () => {
@@ -33,7 +32,7 @@ describe('convertText', () => {
     await folder.remove()
   })
   const serve = async (tables: Record<string, TableSettings> = {}): Promise<void> => {
-    engine = await folder.serve({ tables: { [ALL_TABLES]: { convertText: true }, ...tables } })
+    engine = await folder.serve({ tables })
   }
   const values = async (table = 't'): Promise<unknown[]> =>
     (await rows(engine, `SELECT v::VARCHAR FROM ${table}`)).flat()
@@ -52,9 +51,6 @@ describe('convertText', () => {
     await serve()
     expect(await values()).toEqual(['(340 reviews)', '(95 reviews)'])
     expect(await values('losses')).toEqual(['-340', '95'])
-    expect(await notices()).toContainEqual(
-      expect.objectContaining({ isDoubt: true, message: expect.stringContaining('or a remark') }),
-    )
   })
 
   it('reads CSV, JSON and workbooks alike, and leaves no doubt', async () => {
@@ -71,43 +67,60 @@ describe('convertText', () => {
     )
   })
 
-  it('follows appended rows, and is text again after one that does not fit', async () => {
+  it('follows appended rows, and is refused after one that does not fit', async () => {
     await folder.put('t.csv', csv('142 min', '99 min'))
     await serve()
     expect(await values()).toEqual(['142', '99'])
     await folder.append('t.csv', '3,1.5 min\n')
     expect(await values()).toEqual(['142.0', '99.0', '1.5'])
     await folder.append('t.csv', '4,2 h\n')
-    expect(await values()).toEqual(['142 min', '99 min', '1.5 min', '2 h'])
-    expect((await notices()).at(-1)?.message).toContain('and "2 h" differ in unit')
+    await expect(values()).rejects.toThrow('such as "2 h"')
+  })
+
+  it.each([
+    ['csv', (v: string) => `1,"${v}"\n`],
+    ['jsonl', (v: string) => `{"id":1,"v":"${v}"}\n`],
+  ] as const)('reads only the appended lines of %s, and only new files', async (ending, line) => {
+    const start = (ending === 'csv' ? 'id,v\n' : '') + line('Sep 28, 2019').repeat(3)
+    await folder.put(`t.${ending}`, start)
+    await folder.put(`parts/1.${ending}`, start)
+    await serve()
+    await rows(engine, 'FROM t, parts')
+    const read = vi.spyOn(READERS[ending === 'csv' ? 'text' : 'json'], 'read')
+    await folder.append(`t.${ending}`, line('Apr 1, 2020'))
+    await folder.put(`parts/2.${ending}`, start + line('Apr 1, 2020'))
+    expect((await values()).slice(2)).toEqual(['2019-09-28', '2020-04-01'])
+    await expect.poll(async () => (await values('parts')).at(6)).toBe('2020-04-01')
+    expect(read).not.toHaveBeenCalled()
+    read.mockRestore()
   })
 
   it('finds a misfit after thousands of values', async () => {
     await folder.put('t.csv', csv(...Array.from({ length: 5000 }, (_, at) => `${at} %`), '<1 %'))
     await serve()
-    expect((await values()).slice(-2)).toEqual(['4999 %', '<1 %'])
-    expect((await notices()).at(-1)?.message).toContain('"<1 %" is a bound')
+    await expect(values()).rejects.toThrow('such as "<1 %"')
   })
 
-  it('doubts a further file that may have another order of day and month', async () => {
+  it('refuses a further file that may have another order of day and month', async () => {
     await folder.put('t/1.csv', csv('9/28/2019, 4:28 PM'))
     await serve()
     expect(await values()).toEqual(['2019-09-28 16:28:00'])
     await folder.put('t/2.csv', csv('1/2/2019, 4:28 AM'))
-    await expect.poll(values).toEqual(['2019-09-28 16:28:00', '2019-01-02 04:28:00'])
-    expect((await notices()).at(-1)).toMatchObject({ kind: 'ambiguous-dates', isDoubt: true })
+    await expect
+      .poll(() => values().catch((error: unknown) => error))
+      .toMatchObject({ details: { kind: 'ambiguous-dates' } })
   })
 
   it('yields to the settings of a table, and rebuilds the cache', async () => {
     for (const table of 'abc') await folder.put(`${table}.csv`, csv('12 %'))
-    engine = await folder.serve()
+    await serve({ '*': { convertText: false } })
     expect(await values('a')).toEqual(['12 %'])
     await engine.close()
     await serve({ b: { convertText: false }, c: { types: { v: 'VARCHAR' } } })
     expect(await rows(engine, 'SELECT a.v, b.v, c.v FROM a, b, c')).toEqual([[12n, '12 %', '12 %']])
   })
 
-  it('reads the periods of pandas as their starts, and doubts them otherwise', async () => {
+  it('reads the periods of pandas as their starts, unless the settings say no', async () => {
     const columns = PERIODS.map(([name]) => ({ field_name: name, numpy_type: `period[${name}]` }))
     const cells = PERIODS.map(([name, ordinal]) => `${ordinal}::BIGINT AS "${name}"`)
     const writer = await DuckDBInstance.create()
@@ -123,24 +136,6 @@ describe('convertText', () => {
       PERIODS.map(([, , start]) => start),
     ])
     expect(await rows(engine, 'FROM b')).toEqual([PERIODS.map(([, ordinal]) => BigInt(ordinal))])
-    expect((await notices()).at(-1)).toMatchObject({ kind: 'periods-as-numbers', isDoubt: true })
-    const warnsOfMonths = async (sql: string): Promise<boolean> => {
-      const result = await run(engine, sql)
-      await collect(result)
-      return result.warnings?.some(({ column }) => column === 'M') === true
-    }
-    for (const sql of ['SELECT count(*) FROM b', 'SELECT x.d + 1 FROM b x'])
-      expect.soft(await warnsOfMonths(sql), sql).toBe(false)
-    for (const sql of [
-      'FROM b',
-      'SELECT max(m) FROM b',
-      'SELECT m.abs() FROM b',
-      'SELECT x FROM b x',
-      'SELECT #3 FROM b',
-      'SELECT k FROM b x(i, j, k)',
-      'SELECT 1 FROM b JOIN b x USING (m)',
-      'SELECT 1 FROM b NATURAL JOIN b x',
-    ])
-      expect.soft(await warnsOfMonths(sql), sql).toBe(true)
+    expect((await notices()).at(-1)).toMatchObject({ kind: 'periods-as-numbers', isDoubt: false })
   })
 })

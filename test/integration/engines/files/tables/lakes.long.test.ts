@@ -2,7 +2,10 @@ import { mkdir, readFile, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-options.ts'
+import type {
+  DuckDbEngine,
+  DuckDbOptions,
+} from '../../../../../src/engines/duckdb/duckdb-options.ts'
 import type { TableNotice } from '../../../../../src/engines/file-tables.ts'
 import { sqlString } from '../../../../../src/sql/quoting.ts'
 import { collect } from '../../../../support/contracts/query-engine.ts'
@@ -14,7 +17,13 @@ let engine: DuckDbEngine
 let writer: DuckDBInstance
 beforeAll(async () => {
   folder = await DataFolder.create()
-  engine = await folder.serve()
+  const accepted = ['t_parquet', 't_csv', 't_jsonl'].map((name) => [
+    name,
+    { accept: ['partition-differs'] },
+  ])
+  engine = await folder.serve({
+    tables: Object.fromEntries(accepted) as DuckDbOptions['tables'] & {},
+  })
   writer = await DuckDBInstance.create()
 })
 afterAll(async () => {
@@ -62,21 +71,22 @@ describe.each(['parquet', 'csv', 'jsonl'])('partitions of %s files', (ending) =>
       [2n, 3n],
       [null, 5n],
     ])
-    expect(await notices(table)).toMatchObject([{ kind: 'partition-differs', isDoubt: true }])
+    expect(await notices(table)).toMatchObject([{ kind: 'partition-differs' }])
   })
 })
 
 it('doubts Parquet files of different types only where a value changes', async () => {
   await write('mixed/a.parquet', 'SELECT 9007199254740993 AS id, 1 AS n')
   await write('mixed/b.parquet', 'SELECT 1.5::DOUBLE AS id, 2::BIGINT AS n')
-  await rows(engine, 'FROM mixed')
+  expect(await rows(engine, 'SELECT max(n) FROM mixed')).toEqual([[2n]])
+  await expect(rows(engine, 'FROM mixed')).rejects.toThrow('9007199254740993')
   expect(await notices('mixed')).toMatchObject([
     { kind: 'types-differ', column: 'id', file: 'mixed/a.parquet', isDoubt: true },
     { kind: 'types-differ', column: 'n', isDoubt: false },
   ])
 })
 
-it('doubts decimals of more than 38 digits, at any depth', async () => {
+it('reports decimals of more than 38 digits, at any depth', async () => {
   await write('wide.parquet', 'SELECT 1 AS id, {a: [9007199254740993::DECIMAL(38, 0)]} AS n')
   // DuckDB writes no such type, so the precision in the footer is changed from 38 to 39.
   const bytes = (await readFile(folder.at('wide.parquet'), 'latin1')).replaceAll(
@@ -86,22 +96,19 @@ it('doubts decimals of more than 38 digits, at any depth', async () => {
   await folder.put('wide.parquet', Buffer.from(bytes, 'latin1'))
   await rows(engine, 'FROM wide')
   expect(await notices('wide')).toMatchObject([
-    { kind: 'rounded-numbers', column: 'n', isDoubt: true },
+    { kind: 'rounded-numbers', column: 'n', isDoubt: false },
   ])
 })
 
-it('reports JSON numbers, and doubts booleans, that a few strings make text', async () => {
+it('converts a few strings among JSON numbers, and refuses one among nested booleans', async () => {
   const lines = [
     '{"a":1,"b":[true],"c":"x"}',
     '{"a":2,"b":[false],"c":"y"}',
     '{"a":"3","b":["no"],"c":4}',
   ]
   await folder.put('strays.jsonl', `${lines.join('\n')}\n`)
-  await rows(engine, 'FROM strays')
-  expect(await notices('strays')).toMatchObject([
-    { column: 'a', message: expect.stringContaining('"3"') as string },
-    { column: 'b', isDoubt: true, message: expect.stringContaining('"no"') as string },
-  ])
+  expect(await rows(engine, 'SELECT max(a), max(c) FROM strays')).toEqual([[3n, 'y']])
+  await expect(rows(engine, 'SELECT b FROM strays')).rejects.toThrow('"no"')
 })
 
 describe('instants in a session in New York', () => {
@@ -128,7 +135,7 @@ describe('instants in a session in New York', () => {
     ])
     expect((await notices('spark')).filter(({ isDoubt }) => isDoubt)).toEqual([])
     await write('spark/c.parquet', noon('TIMESTAMP_NS'))
-    expect(await times('spark')).toEqual([['2024-01-01 07:00:00-05']])
+    await expect(times('spark')).rejects.toThrow('changes the kind of values')
     expect((await notices('spark')).map(({ isDoubt }) => isDoubt)).toEqual([true, true, true])
   })
 

@@ -36,7 +36,7 @@ it.each([
   }
   const put = async (name: string): Promise<void> => {
     const header = ending === 'csv' ? `id,${next(3) === 0 ? 'label' : 'name'},price\n` : ''
-    const remark = ending === 'csv' && next(20) === 0 ? 'a,b,c,d,e\n' : ''
+    const remark = ending === 'csv' && next(20) === 0 ? '# checked\n' : ''
     await folder.put(name, header + line() + line() + remark + line())
   }
   const add = async (): Promise<void> => {

@@ -2,8 +2,7 @@
 import { type FileHandle, open, rename, truncate } from 'node:fs/promises'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-options.ts'
-import { collect, run } from '../../../../support/contracts/query-engine.ts'
-import { DataFolder } from './data-folder.ts'
+import { DataFolder, rows } from './data-folder.ts'
 
 describe.runIf(process.platform === 'linux')('data files that are open for writing', () => {
   let folder: DataFolder
@@ -21,11 +20,8 @@ describe.runIf(process.platform === 'linux')('data files that are open for writi
     await folder.remove()
   })
 
-  /** Returns the sum, followed by the kinds of its warnings. */
   async function sum(table: string): Promise<string> {
-    const result = await run(engine, `SELECT sum(n) FROM ${table}`)
-    const { rows } = await collect(result)
-    return [String(rows[0]?.[0]), ...(result.warnings ?? []).map(({ kind }) => kind)].join(' ')
+    return String((await rows(engine, `SELECT sum(n) FROM ${table}`))[0]?.[0])
   }
 
   /** An export writes whole buffers. JSON lines that come one by one are a log. */
@@ -35,21 +31,21 @@ describe.runIf(process.platform === 'linux')('data files that are open for writi
     ['t.csv', 'n\n1\n2\n', ['n\n10\n', '20\n30\n']],
     ['j.jsonl', '{"n":1}\n{"n":2}\n', ['{"n":10}\n', '{"n":20}\n{"n":30}\n'].map(asBuffer)],
     ['j.json', '[{"n":1},{"n":2}]', ['[{"n":10},', '{"n":20},{"n":30}]']],
-  ])('keeps the old rows of %s, with a warning, until it is closed', async (name, old, parts) => {
+  ])('keeps the old rows of %s until it is closed', async (name, old, parts) => {
     const table = name.charAt(0)
     await folder.put(name, old)
     expect(await sum(table)).toBe('3')
     file = await open(folder.at(name), 'w')
     for (const part of ['', ...parts]) {
       await file.write(part)
-      expect(await sum(table)).toBe('3 being-written')
+      expect(await sum(table)).toBe('3')
     }
     expect(await engine.dataVersion()).toBeNull()
     await file.close()
     expect(await sum(table)).toBe('60')
   })
 
-  it('warns of a new file in a folder, and of an export that repeats the old rows', async () => {
+  it('refuses a new file in a folder, and an export that repeats the old rows', async () => {
     await folder.put('parts/1.csv', 'n\n1\n')
     expect(await sum('parts')).toBe('1')
     for (const [name, table, expected] of [
@@ -58,13 +54,13 @@ describe.runIf(process.platform === 'linux')('data files that are open for writi
     ] as const) {
       file = await open(folder.at(name), 'w')
       await file.write('n\n1\n2\n4\n')
-      expect(await sum(table)).toBe(`${expected} being-written`)
+      await expect(sum(table)).rejects.toMatchObject({ details: { kind: 'being-written' } })
       await file.close()
       expect(await sum(table)).toBe(expected)
     }
   })
 
-  it('shows a log, its rotation and a rename without a warning', async () => {
+  it('shows a log, its rotation and a rename at once', async () => {
     file = await open(folder.at('t.csv'), 'a')
     await file.write('4\n')
     expect(await sum('t')).toBe('7')

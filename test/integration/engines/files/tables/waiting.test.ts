@@ -70,7 +70,7 @@ describe('queries that wait for data files', () => {
       root: folder.path,
       listing: new FolderListing('test', folder.path),
       settings: {},
-      doubts: new TableDoubts('test', {}),
+      doubts: new TableDoubts('test', {}, true),
       cachePath: null,
       cacheBytesMax: null,
       serveStaleMs: null,
@@ -90,6 +90,7 @@ describe('queries that wait for data files', () => {
       read: names,
       defined: new Set(),
       readsCatalog: false,
+      isOutline: false,
       file: null,
       computesName: false,
     }

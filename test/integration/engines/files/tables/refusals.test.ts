@@ -1,4 +1,4 @@
-/** The warnings with which an engine answers queries of data files that leave a doubt. */
+/** Which queries of data files a doubt fails. */
 import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,7 +9,6 @@ import type {
 } from '../../../../../src/engines/duckdb/duckdb-options.ts'
 import { openDuckDb } from '../../../../../src/engines/duckdb/open-duckdb.ts'
 import type { QueryEngine } from '../../../../../src/engines/engine.ts'
-import type { QueryWarning } from '../../../../../src/query-protocol/core/warnings.ts'
 import { toDescription } from '../../../../../src/query-protocol/description.ts'
 import { readToEnd } from '../../../../../src/query-protocol/results/encoded-result.ts'
 import { silentLog } from '../../../../support/log.ts'
@@ -40,13 +39,17 @@ function open(tables: DuckDbOptions['tables'] = {}): Promise<DuckDbEngine> {
   })
 }
 
-async function warningsOf(
+/** Returns the error of a query; null if it has an answer. */
+async function refusalOf(
   sql: string,
   executor: Pick<QueryEngine, 'execute'> = engine,
-): Promise<readonly QueryWarning[]> {
-  const { warnings = [], batches } = await executor.execute({ sql, parameters: [], signal })
-  await readToEnd(batches)
-  return warnings
+): Promise<unknown> {
+  try {
+    await readToEnd((await executor.execute({ sql, parameters: [], signal })).batches)
+    return null
+  } catch (error) {
+    return error
+  }
 }
 
 beforeAll(async () => {
@@ -78,18 +81,13 @@ describe('a query of data files', () => {
     "SUMMARIZE 'bad'",
     `FROM "query_table"(list_value('good', 'bad'))`,
     'PIVOT bad ON id IN (1, 3) USING sum(amount)',
-  ])('warns: %s', async (sql) => {
-    expect(await warningsOf(sql)).toEqual([
-      {
-        table: 'bad',
-        kind: 'line-too-long',
-        message: expect.any(String),
-        nextStep: expect.stringMatching(/accept: \[line-too-long\].*databases\.shop\.tables\.bad/),
-        file: 'bad.csv',
-        line: 3,
-        column: null,
-      },
-    ])
+    'SELECT * FROM (DESCRIBE good), bad',
+  ])('is refused: %s', async (sql) => {
+    expect(await refusalOf(sql)).toMatchObject({
+      code: 'ERR_TABLE_FILE',
+      nextStep: expect.stringMatching(/accept: \[line-too-long\].*databases\.shop\.tables\.bad/),
+      details: { table: 'bad', kind: 'line-too-long', file: 'bad.csv', line: 3 },
+    })
   })
 
   it.each([
@@ -100,28 +98,47 @@ describe('a query of data files', () => {
     'WITH bad AS (FROM good), b AS (FROM bad) FROM bad, b',
     'WITH RECURSIVE bad AS (SELECT 1 AS n UNION ALL SELECT n + 1 FROM bad WHERE n < 3) FROM bad',
     toDescription('FROM bad'),
-  ])('does not warn: %s', async (sql) => {
-    expect(await warningsOf(sql)).toEqual([])
+    'DESCRIBE bad',
+  ])('is answered: %s', async (sql) => {
+    expect(await refusalOf(sql)).toBeNull()
   })
 
-  it('has the warnings of the state that its transaction sees', async () => {
+  it('is refused for a column only if it may use that column', async () => {
+    await put('b.csv', 'd,e,m\n1,1,9\n2,2,lots\n3,3,120\n')
+    for (const sql of ['SELECT count(*) FROM b', 'SELECT x.d + 1 FROM b x'])
+      expect.soft(await refusalOf(sql), sql).toBeNull()
+    for (const sql of [
+      'FROM b',
+      'SELECT sum(m) FROM b',
+      'SELECT m.lower() FROM b',
+      'SELECT x FROM b x',
+      'SELECT #3 FROM b',
+      'SELECT k FROM b x(i, j, k)',
+      'SELECT 1 FROM b JOIN b x USING (m)',
+      'SELECT 1 FROM b NATURAL JOIN b x',
+    ])
+      expect.soft(await refusalOf(sql), sql).toMatchObject({ details: { column: 'm' } })
+  })
+
+  it('has the doubts of the state that its transaction sees', async () => {
     const transaction = await engine.begin?.({ access: 'read', signal })
     await put('bad.csv', CLEAN)
     await put('good.csv', DAMAGED)
-    expect(await warningsOf('FROM bad, good')).toMatchObject([{ table: 'good' }])
-    expect(await warningsOf('FROM bad, good', transaction)).toMatchObject([{ table: 'bad' }])
+    expect(await refusalOf('FROM bad, good')).toMatchObject({ details: { table: 'good' } })
+    expect(await refusalOf('FROM good', transaction)).toBeNull()
+    expect(await refusalOf('FROM bad, good', transaction)).toMatchObject({
+      details: { table: 'bad' },
+    })
     await transaction?.rollback()
   })
 
-  it('is silent about an accepted doubt, for which the table is not read again', async () => {
+  it('is answered once the doubt is accepted, which stays in the report', async () => {
     await put('Later.csv', DAMAGED)
-    await warningsOf('FROM later')
     await engine.close()
     engine = await open({ Later: { accept: ['line-too-long'], strict: true } })
+    expect(await refusalOf('FROM later')).toBeNull()
     expect((await engine.tables()).find(({ name }) => name === 'later')).toMatchObject({
-      state: 'ready',
       notices: [{ kind: 'line-too-long', isDoubt: false }],
     })
-    expect(await warningsOf('FROM later')).toEqual([])
   })
 })
