@@ -14,6 +14,9 @@ export const CURRENT_MARK = `${START}current*/`
 /** Tells a transaction that its client is at work elsewhere. */
 export const STILL_ACTIVE = `SELECT 1 ${START}active*/`
 
+/** The locking clauses keep out all other writers of their tables, also those that only insert. */
+export const TABLE_LOCK_MARK = `${START}tables*/`
+
 /** The statement fails instead of waiting for a locked row. */
 const NOWAIT_MARK = `${START}nowait*/`
 
@@ -32,6 +35,7 @@ export interface IsolationMarks {
   readonly isSerializable: boolean
   readonly isCurrent: boolean
   readonly mayWait: boolean
+  readonly locksTables: boolean
   readonly locks: readonly LockClause[]
 }
 
@@ -39,6 +43,7 @@ const NO_MARKS: IsolationMarks = {
   isSerializable: false,
   isCurrent: false,
   mayWait: true,
+  locksTables: false,
   locks: [],
 }
 
@@ -62,6 +67,7 @@ export function readMarks(sql: string): IsolationMarks {
     if (lexer.kind !== 'comment' || !lexer.text.startsWith(START)) continue
     marks.isSerializable ||= lexer.text === SERIALIZABLE_MARK
     marks.isCurrent ||= lexer.text === CURRENT_MARK
+    marks.locksTables ||= lexer.text === TABLE_LOCK_MARK
     marks.mayWait &&= lexer.text !== NOWAIT_MARK
     const [mode, ...names] = lexer.text.slice(START.length, -2).trim().split(' ')
     if (mode === 'update' || mode === 'share')

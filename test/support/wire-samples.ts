@@ -57,7 +57,7 @@ import {
 import { STILL_ACTIVE } from '../../src/sql/isolation-marks.ts'
 import { NAMES_QUERY } from '../../src/sql/stored-names.ts'
 import { TABLE_DEFINITION_QUERY, VIEW_DEFINITION_QUERY } from '../../src/sql/table-record.ts'
-import { viewDigest, withQuotientsNamed } from '../../src/sql/view-quotients.ts'
+import { viewDigest } from '../../src/sql/view-notes.ts'
 import type { ByteStream } from '../../src/base/streams/streams.ts'
 import { createTestRecord, createTestSigner } from './member-records.ts'
 
@@ -416,7 +416,11 @@ function textSamples(): WireSample[] {
       digest: 'true',
       record: namesDigest([{ kind: 'table', schema: 'main', name: 'Orders', quoted: ['Orders'] }]),
     },
-    { kind: 'view', relation: 'halves', digest: viewDigest(withQuotientsNamed('FROM t', [0, 2])) },
+    {
+      kind: 'view',
+      relation: 'halves',
+      digest: viewDigest('SELECT * FROM (FROM t) AS "numeric columns 0 2"'),
+    },
   ]
   const texts = {
     'query for the schema version': SCHEMA_VERSION_QUERY,

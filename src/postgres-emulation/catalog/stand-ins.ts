@@ -1,7 +1,9 @@
 /**
  * Says of each function that the port answers in PostgreSQL's place whether its answer can be
- * trusted, and warns of the calls for which it cannot. A test fails on a function that is missing.
+ * trusted, and refuses or warns of the calls for which it cannot. A test fails on a function that
+ * is missing.
  */
+import { unsupported } from '../dialect/schema/draft.ts'
 import { uncast } from '../dialect/setting-value.ts'
 import type { Difference } from '../dialect/typed/context.ts'
 import {
@@ -24,23 +26,28 @@ const isRight: Check = () => null
 
 /** Tools send such calls again and again, so a session is warned only once. */
 function pretends(what: string, hint = NEEDS_SERVER): Check {
-  return (name) => ({ kind: 'unusual', message: `${name}() ${what} here`, hint })
+  return (name) => ({ isOnce: true, message: `${name}() ${what} here`, hint })
 }
 
-const checkSetConfig: Check = () => ({
-  kind: 'remark',
-  message: 'set_config() sets nothing within a larger query, or with computed arguments',
-  hint: 'Send SELECT set_config(…) by itself, with constants or parameters, or use SET.',
-})
+/** pgAdmin and pg_dump set these for each row of `pg_settings`, and no answer depends on them. */
+const OF_TOOLS = /^(?:bytea_output hex| view, foreign-table)$/
 
-const checkCurrentSetting: Check = (_name, [setting]) =>
-  constantText(uncast(setting)) !== null
-    ? null
-    : {
-        kind: 'remark',
-        message: "current_setting() without a constant name does not see the session's settings",
-        hint: 'Write the name as a constant, or send SELECT current_setting($1) by itself.',
-      }
+const checkSetConfig: Check = (_name, args) => {
+  const texts = args.slice(0, 2).map((each) => constantText(uncast(each)) ?? '')
+  if (OF_TOOLS.test(texts.join(' '))) return null
+  throw unsupported(
+    'set_config() within a larger query, or with computed arguments,',
+    'Send SELECT set_config(…) by itself, with constants or parameters, or use SET.',
+  )
+}
+
+const checkCurrentSetting: Check = (_name, [setting]) => {
+  if (constantText(uncast(setting)) !== null) return null
+  throw unsupported(
+    'current_setting() without a constant name here',
+    'Write the name as a constant, or send SELECT current_setting($1) by itself.',
+  )
+}
 
 const alwaysTrue = pretends('is always true', "Look up a user's rights with rdb users:list.")
 
@@ -129,6 +136,7 @@ export function mayCallStandIn(sql: string): boolean {
   return MAY_CALL.test(sql)
 }
 
+/** @throws SessionError for a call on which the answers about rows could depend */
 export function standInWarnings(tree: unknown, session: CatalogSession): Difference[] {
   const warnings = findAll(tree, 'FuncCall').flatMap(({ funcname, args }: Fields) => {
     const name = lastName(funcname)

@@ -1,5 +1,5 @@
 /** Tables, keys and indexes of a database as PostgreSQL sees them, from the lists of its engine. */
-import { quotientsOfView } from '../../sql/view-quotients.ts'
+import { notesOfView } from '../../sql/view-notes.ts'
 import { sqlIdentifier } from '../../sql/quoting.ts'
 import {
   declaredType,
@@ -268,10 +268,10 @@ function readRelations(
   const columnsOf = Map.groupBy(objects.columns, (each) => qualified(nameOf(each, 'table_name')))
   for (const view of objects.views) {
     const name = nameOf(view, 'view_name')
-    const quotients = quotientsOfView(String(view['sql']))
+    const notes = notesOfView(String(view['sql']))
     const columns = readColumns(columnsOf.get(qualified(name)) ?? []).map((column, at) => ({
       ...column,
-      isQuotient: quotients.includes(at + 1),
+      ...notes.get(at + 1),
     }))
     add(view, 'v', { ...name, columns, comment: textOrNull(view['comment']) })
   }

@@ -63,24 +63,20 @@ const BEYOND_DUCKDB =
 const MISSING_FUNCTION = /Function with name (\S+) does not exist/
 
 /** Whether PostgreSQL may have answered where DuckDB has failed. */
-function isLimitOfDuckDb(
-  error: MeshError,
-  { typed, isParsed, warnings = [] }: StatementPlan,
-): boolean {
+function isLimitOfDuckDb(error: MeshError, { typed, isParsed }: StatementPlan): boolean {
   const { C: code = '', M: message = '' } = reportError(error, 0)
   if (error.details['reason'] === 'text-column') return false
   const missing = MISSING_FUNCTION.exec(message)?.[1]
   if (missing !== undefined) return ROUTINES.has(missing)
-  const isDoubted = warnings.some(({ kind }) => kind === 'plain' || kind === 'unusual')
-  if (typed === undefined && !isDoubted) return isParsed === true && code === '42601'
+  if (typed === undefined) return isParsed === true && code === '42601'
   if (message.includes('"exception_type":"INTERNAL"')) return true
   if (/^(?:Parser|Binder|Serialization)$/.test(String(error.details['kind'])))
     return LIMITS.test(code)
-  return /^22(?!012)/.test(code) && (isDoubted || BEYOND_DUCKDB.test(message))
+  return /^22(?!012)/.test(code) && BEYOND_DUCKDB.test(message)
 }
 
 /** Explains a missing function. DuckDB's own message would suggest an unrelated one. */
-function missingFunction(name: string, { typed, warnings = [] }: StatementPlan): Error {
+function missingFunction(name: string, { typed }: StatementPlan): Error {
   const isTranslated = ROUTINES.get(name)?.some((signature) => RULES.has(signature)) === true
   if (isTranslated && typed === undefined)
     return new SessionError(
@@ -90,29 +86,23 @@ function missingFunction(name: string, { typed, warnings = [] }: StatementPlan):
         hint: "Check its names and types, use only PostgreSQL's functions, and query the catalogue separately.",
       },
     )
-  const warning = warnings.find(({ message }) => message.startsWith(`${name}(`))
-  const signature = warning?.message.replace(/\).*/, ')') ?? name
-  const what = isTranslated ? `${signature} with these arguments` : signature
-  return unsupported(`the function ${what}`, warning?.hint ?? GENERAL_HINT)
+  return unsupported(
+    `the function ${name}${isTranslated ? ' with these arguments' : ''}`,
+    GENERAL_HINT,
+  )
 }
 
 /** Returns the error of a plan as its client gets it. */
 export function errorOfPlan(error: unknown, plan: StatementPlan): unknown {
   if (!(error instanceof MeshError && error.code === 'ERR_SQL' && isLimitOfDuckDb(error, plan)))
     return withClientPosition(error, plan)
-  const mismatched = /No function matches [^']{0,100}'(\w+)\(/
-    .exec(error.message)?.[1]
-    ?.replace('quantile', 'percentile')
-  const isUnchecked =
-    plan.typed !== undefined &&
-    plan.warnings?.some(({ message }) => message.startsWith(`${mismatched}(`)) === true
-  const missing = isUnchecked ? mismatched : MISSING_FUNCTION.exec(error.message)?.[1]
+  const missing = MISSING_FUNCTION.exec(error.message)?.[1]
   if (missing !== undefined) return missingFunction(missing, plan)
   return new SessionError(
     '0A000',
     `DuckDB cannot run this statement: ${reportError(error, 0).M?.replace(/,"stack_trace.*/, '')}`,
     {
-      hint: plan.warnings?.[0]?.hint ?? GENERAL_HINT,
+      hint: GENERAL_HINT,
     },
   )
 }

@@ -26,13 +26,13 @@ import {
   TABLE_DEFINITION_QUERY,
   VIEW_DEFINITION_QUERY,
 } from '../../sql/table-record.ts'
-import { quotientsOfView, viewDigest } from '../../sql/view-quotients.ts'
+import { notesOfView, viewDigest } from '../../sql/view-notes.ts'
 import { textRows } from '../catalog/engine-objects.ts'
 import { changesRows, userTriggersQuery } from '../../sql/schema/foreign-keys.ts'
 import { numberedColumns } from './schema/sequence-draws.ts'
 import type { TableRecord } from '../../sql/schema/table.ts'
 import type { Relation } from './typed/context.ts'
-import { asQuotient } from './typed/stored-quotients.ts'
+import { asQuotient } from './typed/declared-types.ts'
 import { typeOfColumn } from './typed/types.ts'
 
 /** A node without a copy asks again after this time whether the engine has become DuckDB. */
@@ -168,25 +168,25 @@ export class ColumnTypes {
     const record = parseTableRecord<TableRecord>(comment)
     const notes = record?.columns ?? []
     const noted = new Map(notes.map((each) => [each.name, each]))
-    const isViewOfFloats =
-      !isType && row === undefined && fields.some(({ sqlType }) => sqlType.startsWith('DOUBLE'))
-    const [view] = isViewOfFloats
+    const mayHaveNotes =
+      !isType &&
+      row === undefined &&
+      fields.some(({ sqlType }) => /^(?:DOUBLE|VARCHAR|JSON)/.test(sqlType))
+    const [view] = mayHaveNotes
       ? (await textRows(await ask(VIEW_DEFINITION_QUERY, recordParameters(name)))).flat()
       : []
-    const viewMark = isViewOfFloats
+    const viewMark = mayHaveNotes
       ? columnsMark({ kind: 'view', relation: name, digest: viewDigest(view) })
       : ''
-    const quotients = quotientsOfView(view)
+    const ofView = notesOfView(view)
     const assumed = { relation: name, digest: columnsDigest(fields) }
+    const lacksCheck = sql?.includes('value too long for type') === false
     const definition = definitionDigest(sql)
     const relation: KnownRelation = {
       columns: fields.map((each, at) => {
-        const {
-          declared,
-          hasAsciiCase,
-          isQuotient = quotients.includes(at + 1),
-        } = noted.get(each.name) ?? {}
-        const type = { ...typeOfColumn(each.sqlType, declared), hasAsciiCase }
+        const { declared, hasAsciiCase, isQuotient } =
+          noted.get(each.name) ?? ofView.get(at + 1) ?? {}
+        const type = { ...typeOfColumn(each.sqlType, declared), hasAsciiCase, lacksCheck }
         return {
           name: each.name,
           type: isQuotient ? asQuotient(type) : type,

@@ -6,11 +6,6 @@ import type { Difference } from './typed/context.ts'
 
 /** Each piece repeats the text around the rows. */
 const FRAME_CHARACTERS_MAX = 32 << 10
-const DISTANT_ROWS: Difference = {
-  kind: 'remark',
-  message: 'ON CONFLICT in so long a statement may drop new rows that share a key, or NULLs in it',
-  hint: 'Send fewer rows at a time.',
-}
 
 /** Returns null for any other statement, and if the translations differ in more than their rows. */
 export async function planLongInsert(
@@ -20,9 +15,10 @@ export async function planLongInsert(
   const given = firstWord(sql, 'postgres') === 'INSERT' ? splitRows(sql) : null
   if (given === null || given.pieces.length < 2) return null
   if (given.head.length + given.tail.length > FRAME_CHARACTERS_MAX) return null
+  // ON CONFLICT could drop new rows that share a key, but lie in different pieces.
+  if (/\bconflict\b/i.test(given.tail)) return null
   const rows: string[] = []
   const warnings = new Map<string, Difference>()
-  if (/\bconflict\b/i.test(given.tail)) warnings.set(DISTANT_ROWS.message, DISTANT_ROWS)
   let first: ReturnType<typeof splitRows> = null
   let areJsonb: readonly boolean[] | undefined
   for (const piece of given.pieces) {

@@ -2,12 +2,14 @@
  * Plans the statements that `typed/` does not translate, by changing single tokens: queries of the
  * catalogue, definitions, and DuckDB's own SQL with some of PostgreSQL's names in it.
  */
+import { lockMark, TABLE_LOCK_MARK } from '../../sql/isolation-marks.ts'
 import { sqlString } from '../../sql/quoting.ts'
 import { firstWord } from '../../sql/statements.ts'
 import { MeshError } from '../../base/errors.ts'
 import { CATALOG_FUNCTIONS } from '../catalog/functions.ts'
 import { SETTINGS } from '../catalog/facts/settings.ts'
 import type { SessionValues } from './schema/expressions.ts'
+import { startOf } from './schema/source.ts'
 import { RULES } from './typed/functions/rules.ts'
 import { isOffered } from './typed/types.ts'
 import { explainOptions } from './typed/translate.ts'
@@ -176,6 +178,8 @@ export function planStatement(sql: string, tree: unknown, session: SessionFacts)
       const isSchema = name === 'public' && text.text(at + 1) === '.' && text.text(at - 1) !== '.'
       if (isSchema) text.replace(at, at, publicSchema)
     })
+  if (!isCatalog && kind === 'LockStmt')
+    return { kind: 'mesh', sql: tableLockSql(text, fields), originOf: () => 0 }
   if (!isCatalog && (kind === 'ConstraintsSetStmt' || isTranslated(kind, fields)))
     return { kind: 'mesh', sql: text.toString(), change: { kind, fields, text, session: values } }
   putNullsFirst(text)
@@ -186,6 +190,22 @@ export function planStatement(sql: string, tree: unknown, session: SessionFacts)
     ...(named.lists.size === 0 ? {} : { lists: named.lists }),
     ...(nameLists.length === 0 ? {} : { nameLists }),
   }
+}
+
+/** The parser's number for ACCESS SHARE, which a snapshot makes needless. */
+const READERS_LOCK = 1
+
+/** Writes LOCK TABLE as a query that locks its tables. All modes that keep out anyone are one. */
+function tableLockSql(text: StatementText, { relations, mode, nowait }: Fields): string {
+  const reads = listOf(relations).map((each) => {
+    const first = startOf(text, unwrap(each)[1])
+    let last = first
+    while (text.text(last + 1) === '.') last += 2
+    return `SELECT 1 FROM ${text.changedFrom(first, last)}`
+  })
+  const marks =
+    mode === READERS_LOCK ? '' : lockMark('update', [], nowait !== true) + TABLE_LOCK_MARK
+  return `SELECT 1 FROM (${reads.join(' UNION ALL ')} ${marks}) LIMIT 0`
 }
 
 /** Returns the positions of the results that collect names, and so have the type `name[]`. */

@@ -8,7 +8,6 @@ import { MeshError } from '../../base/errors.ts'
 import { ParserPool } from '../../engines/postgres/statements/parser-pool.ts'
 import { cannotDescribe } from '../../query-protocol/description.ts'
 import { isStaleMark } from '../../sql/column-marks.ts'
-import { firstWord } from '../../sql/statements.ts'
 import { type EngineObjects, objectsQuery, TABLE_LISTS } from '../catalog/engine-objects.ts'
 import { mayCallStandIn, standInWarnings } from '../catalog/stand-ins.ts'
 import type { CatalogSession, StatementPlan } from '../catalog/types.ts'
@@ -39,7 +38,7 @@ import { KeptPlans, type PlanRequest, type Shape } from './plans/kept-plans.ts'
 import type { PlanningCatalog } from './plans/plan-inputs.ts'
 import { completeQuery, neededLists, neededTables, needsTables } from './schema/complete-query.ts'
 import { drawsOf, untypedDraws } from './schema/sequence-draws.ts'
-import { type LastDraws, SessionSequences } from './schema/session-sequences.ts'
+import { SessionSequences } from './schema/session-sequences.ts'
 import { closeOffsets, hasSpacedOffset } from './schema/spaced-offsets.ts'
 import { storedNamesOf } from './schema/tables.ts'
 import { isTranslated, type SchemaStatement } from './schema/translate.ts'
@@ -47,8 +46,7 @@ import { AlikeTrees } from './syntax/alike-trees.ts'
 import { type Parse, type Parsed, parseStatement, WHOLE_CHARACTERS_MAX } from './syntax/parse.ts'
 import { nameParts, StatementText } from './syntax/statement-text.ts'
 import { findNames, statementOf, unwrap } from './syntax/syntax-tree.ts'
-import { twoMeaningsIn } from './two-meanings.ts'
-import type { Difference } from './typed/context.ts'
+import { DIALECT_HINT, twoMeaningsIn } from './two-meanings.ts'
 import {
   isAboutRows,
   isOwnFunction,
@@ -87,7 +85,6 @@ interface Shared {
   readonly relations: Cache<KnownRelation>
   readonly names: Cache<KnownNames>
   readonly changes: { count: number }
-  readonly draws: Cache<LastDraws>
   readonly plans: Cache<Shape>
 }
 
@@ -104,7 +101,6 @@ function sharedOf(inspection: EmulationInspection): Shared {
     relations: createCache(CACHED_MAX),
     names: createCache(CACHED_MAX),
     changes: { count: 0 },
-    draws: createCache(CACHED_MAX),
     plans: createCache(CACHED_MAX, CACHED_CHARACTERS_MAX),
   }
   sharedByNode.set(inspection, shared)
@@ -136,7 +132,7 @@ class Unknown extends Error {
 
 export class Planner {
   readonly types: ColumnTypes
-  readonly sequences: SessionSequences
+  readonly sequences = new SessionSequences()
   readonly #deps: PlannerDeps
   readonly #shared: Shared
   readonly #names: SessionNamesDeps
@@ -152,7 +148,6 @@ export class Planner {
       database,
       clock: inspection.clock,
     })
-    this.sequences = new SessionSequences(this.#shared.draws, database)
     this.#kept = new KeptPlans({
       ...deps,
       shared: this.#shared.plans,
@@ -203,7 +198,7 @@ export class Planner {
         ? await this.#untranslated(text === sql ? sql : await this.#qualified(text))
         : await this.#planResolved(text, asked, text === sql ? statement : null)
       const record =
-        statement === null ? undefined : recordOfNewTable(text, resolved, plan.typed?.quotients)
+        statement === null ? undefined : recordOfNewTable(text, resolved, plan.typed?.notes)
       const afterwards = record === undefined ? undefined : await this.#qualified(record)
       const warnings = [...(resolved.warnings ?? []), ...(plan.warnings ?? [])]
       return { ...forClient(plan, resolved, nameMarks), afterwards, warnings }
@@ -254,10 +249,17 @@ export class Planner {
   ): Promise<StatementPlan> {
     const { catalog } = this.#deps
     const isOfClient = catalog.isDuckDb && request !== undefined
-    let plan = await this.#plan(sql, request, parsed).catch(async (error: unknown) => {
-      if (!isTooLarge(error)) throw error
-      return (await planLongInsert(sql, (piece) => this.#plan(piece, request))) ?? unchecked(sql)
-    })
+    let plan: StatementPlan = await this.#plan(sql, request, parsed).catch(
+      async (error: unknown) => {
+        if (!isTooLarge(error)) throw error
+        const long = await planLongInsert(sql, (piece) => this.#plan(piece, request))
+        if (long !== null || !isOfClient) return long ?? ({ kind: 'mesh', sql } as const)
+        throw refusalOf({
+          message: 'it is too long or too deeply nested to translate',
+          hint: `Split it, pass its values as parameters, or use COPY. ${DIALECT_HINT}`,
+        })
+      },
+    )
     if (plan.kind === 'mesh' && catalog.isDuckDb) {
       const draws = plan.draws ?? untypedDraws(sql)
       plan = this.sequences.answer({ ...plan, draws }, request === undefined ? [] : request.values)
@@ -442,6 +444,7 @@ export class Planner {
       ...sessionValues(facts),
       isChange: request.isChange === true,
       characters: sql.length,
+      receivedAtMs: this.#deps.inspection.clock.wallMs(),
       relation: (name: string) => lookUp({ kind: 'relation', name }),
       type: (name: string) => lookUp({ kind: 'type', name }).columns[0]?.type ?? UNKNOWN,
     }
@@ -512,16 +515,4 @@ function ignoreSize(error: unknown): null {
 function isTooLarge(error: unknown): boolean {
   if (error instanceof RangeError) return /call stack|string length/.test(error.message)
   return error instanceof MeshError && error.code === 'ERR_QUERY_TOO_LARGE'
-}
-
-/** Lets a statement that is too large for the parser or the translator run with a warning. */
-function unchecked(sql: string): StatementPlan {
-  const difference: Difference = {
-    kind: 'unusual',
-    message: "a statement that is so long or so deeply nested follows DuckDB's rules",
-    hint: 'Split it, pass its values as parameters, or use COPY.',
-  }
-  const [other] = firstWord(sql, 'duckdb') === 'SELECT' ? [] : twoMeaningsIn(sql, [], false)
-  if (other !== undefined) throw refusalOf({ ...other, hint: difference.hint })
-  return { kind: 'mesh', sql, warnings: [difference] }
 }

@@ -84,12 +84,11 @@ export function twoMeaningsIn(
   const outline = outlineOf(sql, values)
   return [...MEANINGS, ...(isRespelled ? [] : UNLESS_RESPELLED)]
     .filter(([pattern]) => pattern.test(outline))
-    .map(([, meaning]) => ownSqlWarning(meaning))
+    .map(([, meaning]) => inOwnSql(meaning))
 }
 
-export function ownSqlWarning(meaning: string): Difference {
+export function inOwnSql(meaning: string): Difference {
   return {
-    kind: 'remark',
     message: `this statement runs as DuckDB's SQL, in which ${meaning}`,
     hint: `Use only PostgreSQL's syntax and functions. ${DIALECT_HINT}`,
   }

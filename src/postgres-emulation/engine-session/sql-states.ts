@@ -93,6 +93,7 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
     [/: relation ".*" does not exist$/, '42P01'],
     [/: unrecognized configuration parameter "/, '42704'],
     [/: MERGE command cannot affect row a second time$/, '21000'],
+    [/: value too long for type character/, '22001'],
     [/ /, '22023'],
   ],
   'Invalid type': [

@@ -87,8 +87,6 @@ const OF_TRANSACTION: ReadonlySet<string> = new Set([
 /** Limit for the settings of a session, since programs can add their own. */
 const VALUES_MAX = 1_000
 const WARNED_MAX = 256
-/** The SQLSTATEs for a setting or a value that the port does not have. */
-const LACKING: readonly string[] = ['0A000', '42704']
 
 export class SessionSettings {
   readonly #deps: SessionSettingsDeps
@@ -226,13 +224,13 @@ export class SessionSettings {
     differences: ReadonlyArray<{
       readonly message: string
       readonly hint?: string
-      readonly kind?: string
+      readonly isOnce?: boolean
     }> = [],
   ): ReportFields[] {
     if (this.#valueOf('client_min_messages') === 'error') return []
     const head = { S: 'WARNING', V: 'WARNING', C: '01000' }
-    return differences.flatMap(({ message, hint, kind }) => {
-      if (kind === 'unusual' || kind === 'rounded') {
+    return differences.flatMap(({ message, hint, isOnce }) => {
+      if (isOnce === true) {
         if (this.#warned.has(message)) return []
         if (this.#warned.size < WARNED_MAX) this.#warned.add(message)
       }
@@ -272,29 +270,12 @@ export class SessionSettings {
   handle(sql: string, parameter?: ParameterText, beginImplicit?: () => void): SettingAnswer | null {
     const statement = readSettingStatement(sql, parameter)
     if (statement?.kind === 'select' && needsTransaction(statement)) beginImplicit?.()
-    if (statement?.kind !== 'select' || isStrict(statement)) return statement && this.run(statement)
+    if (statement?.kind !== 'select' || statement.isLiteral) return statement && this.run(statement)
     // The catalogue knows further settings that cannot be changed.
     const isForCatalog =
       statement.calls.every(({ value }) => value === undefined) &&
       statement.calls.some(({ name }) => parameterOf(name) === null)
-    return isForCatalog ? null : this.#runLeniently(statement)
-  }
-
-  /** Warns of each value that the port cannot follow, where SET would refuse it. */
-  #runLeniently({ calls }: SettingSelect): SettingAnswer {
-    const ignored: Array<{ message: string }> = []
-    const row = calls.map((call) => {
-      try {
-        return this.#call(call)
-      } catch (error) {
-        const isLacking = error instanceof SettingError && LACKING.includes(error.sqlState)
-        if (!isLacking || call.value === undefined) throw error
-        ignored.push({ message: `set_config() has set nothing: ${error.message}` })
-        return call.value
-      }
-    })
-    const columns = calls.map(({ column }) => column)
-    return { tag: 'SELECT 1', columns, rows: [row], warnings: this.warningsOf(ignored) }
+    return isForCatalog ? null : this.run(statement)
   }
 
   /**
@@ -545,18 +526,6 @@ export class SessionSettings {
 export interface TransactionModes {
   readonly isReadOnly?: boolean | undefined
   readonly isolation?: string | undefined
-}
-
-/**
- * Whether the calls are refused wherever SET would be. Frameworks send others with parameters or
- * casts for settings that the port lacks, and go on working without them.
- */
-function isStrict({ calls, isLiteral }: SettingSelect): boolean {
-  const needed = calls
-    .filter(({ value }) => value !== undefined)
-    .map(({ name }) => name.toLowerCase())
-  if (isLiteral || needed.includes(AFTER) || needed.includes('search_path')) return true
-  return needed.length > 0 && calls.every(({ name }) => isMeshName(name))
 }
 
 /** Outside of a transaction, a position lasts for the session instead. */

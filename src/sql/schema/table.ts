@@ -3,7 +3,6 @@
  * keys and indexes. What DuckDB forgets (names of constraints, lengths of texts, owned sequences)
  * is a JSON record in the table's comment, so that it shares the table's transactions and copies.
  */
-import { isTemporarySchema } from '../hidden-schemas.ts'
 import { fold } from '../names.ts'
 import { sqlIdentifier, sqlString } from '../quoting.ts'
 
@@ -29,7 +28,7 @@ export interface DeclaredType {
   readonly isArray: boolean
   /** Whether a check refuses the values that PostgreSQL would pad or round. */
   readonly isExact?: true
-  /** Marks the precision of a timestamp that was declared under DuckDB's rules. */
+  /** Marks the precision of a timestamp in tables from before 0.10, which has no check. */
   readonly isRounded?: true
   /** Schema of an enum. */
   readonly schema?: string | undefined
@@ -160,19 +159,9 @@ export function isSameSet(one: readonly string[], other: readonly string[]): boo
   return isSameList(one.map(fold).toSorted(), other.map(fold).toSorted())
 }
 
-/** Whether a permanent table was defined by PostgreSQL's rules. */
-export function hasPostgresRules(
-  schema: string,
-  { columns, constraints }: Pick<TableRecord, 'columns' | 'constraints'>,
-): boolean {
-  if (isTemporarySchema(schema)) return false
-  return (
-    columns.some(
-      ({ sequence, declared }) =>
-        sequence !== undefined ||
-        (declared !== undefined && (declared.schema ?? declared.isRounded) === undefined),
-    ) || constraints.some(({ reference }) => (reference?.keptBy ?? 'engine') !== 'engine')
-  )
+/** Returns PostgreSQL's message for a text that does not fit a `varchar` or a `bpchar`. */
+export function tooLong(type: string | undefined, size: number): string {
+  return `value too long for type character${type === 'bpchar' ? '' : ' varying'}(${size})`
 }
 
 export function columnList(names: readonly string[]): string {

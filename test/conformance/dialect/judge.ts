@@ -6,8 +6,8 @@ import type { Answer, Result, Session } from './session.ts'
  * - `invalid`: PostgreSQL refuses the statement, so the port promises nothing.
  * - `refused`: the port answers 0A000.
  * - `failed`: the port answers with another error.
- * - `warned`: the port sends a warning.
- * - `silent`: the result, or a table afterwards, differs without a warning.
+ * - `warned`: the port sends a warning beside PostgreSQL's answer, or rounds a stored number.
+ * - `silent`: the result, or a table afterwards, differs. A warning is no excuse.
  */
 export const OUTCOMES = ['equal', 'refused', 'warned', 'failed', 'silent', 'invalid'] as const
 export type Outcome = (typeof OUTCOMES)[number]
@@ -28,17 +28,26 @@ const NOT_IN_TRANSACTION = '25001'
 const TRANSACTION_CONTROL = /^\s*(begin|start|commit|end|rollback|abort|savepoint|release)\b/i
 const READ = /^(\/\*.*?\*\/)?[\s(]*(select|values|table|with|show)\b/i
 const WRITE = /\b(insert|update|delete|merge|into)\b/i
+/** Frameworks assign the keys of new rows by their positions. */
+const RETURNS_INSERTED = /^(?=.*\b(?:values|unnest)\b).*\binsert into\b.*\breturning [^()]*$/is
 const RELATIONS = `SELECT oid::regclass::text FROM pg_class
   WHERE relkind IN ('r', 'v') AND oid >= 16384 AND pg_table_is_visible(oid) ORDER BY 1`
+
+function isRounded(answer: Answer | null): boolean {
+  return (
+    answer !== null && answer.code === undefined && /is rounded to/.test(answer.warnings.join())
+  )
+}
 
 /** Judges the port's answer to a statement that PostgreSQL has run. */
 export function verdictOf(sql: string, expected: Result, actual: Answer): Verdict {
   const answers = { sql, expected, actual }
   if (actual.code !== undefined)
     return { ...answers, outcome: actual.code === REFUSED ? 'refused' : 'failed' }
-  if (actual.warnings.length > expected.warnings.length) return { ...answers, outcome: 'warned' }
-  const difference = differenceOf(expected, actual, isOrdered(sql))
+  if (isRounded(actual)) return { ...answers, outcome: 'warned' }
+  const difference = differenceOf(expected, actual, isOrdered(sql) || RETURNS_INSERTED.test(sql))
   if (difference !== null) return { ...answers, outcome: 'silent', difference }
+  if (actual.warnings.length > expected.warnings.length) return { ...answers, outcome: 'warned' }
   return { ...answers, outcome: 'equal', hasOtherTypes: !hasSameTypes(expected, actual) }
 }
 
@@ -69,11 +78,12 @@ export class Judge {
     const isPlain = isRead || this.postgres.isInTransaction || TRANSACTION_CONTROL.test(sql)
     const verdict = isPlain ? await this.#runOnBoth(sql) : await this.#runUndoably(sql)
     // This makes the port repeat the warnings that it sends only once.
-    if (verdict.outcome === 'warned') await this.port.require('SET client_min_messages = notice')
+    if (verdict.actual?.code === undefined && verdict.actual?.warnings.length)
+      await this.port.require('SET client_min_messages = notice')
     const hasRun = ['equal', 'warned', 'silent'].includes(verdict.outcome)
     if (isRead || !hasRun) return verdict
     const ofTables = await this.#compareTables(sql)
-    return verdict.outcome === 'warned' && ofTables?.outcome !== 'failed'
+    return isRounded(verdict.actual) && ofTables?.outcome !== 'failed'
       ? verdict
       : (ofTables ?? verdict)
   }

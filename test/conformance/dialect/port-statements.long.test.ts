@@ -117,13 +117,13 @@ it('changes the type of texts that a transaction has mended', async () => {
   expect(await answerTo('SELECT sum(age) FROM ages')).toEqual(['7'])
 })
 
-it('warns of a default that calls currval', async () => {
+it('refuses a default that calls currval', async () => {
   await session.require('CREATE SEQUENCE ids')
-  const { warnings } = await session.require("CREATE TABLE lines (n bigint DEFAULT currval('ids'))")
-  expect(warnings).toContainEqual(expect.stringContaining("another client's"))
+  const answer = await session.ask("CREATE TABLE lines (n bigint DEFAULT currval('ids'))")
+  expect(answer.code).toBe('0A000')
 })
 
-it('warns once of a rounded value, and of a function that may differ', async () => {
+it('warns once of a rounded value', async () => {
   await session.require('CREATE TABLE bills (total numeric)')
   const insert = `${BOUND}INSERT INTO bills VALUES ('${0.1 + 0.2}') RETURNING total`
   expect(await answerTo(insert)).toEqual(['0.3'])
@@ -131,7 +131,6 @@ it('warns once of a rounded value, and of a function that may differ', async () 
     "UPDATE bills SET total = 1 / 3.0 WHERE clock_timestamp() > '2000-01-01' RETURNING total"
   expect(await answerTo(update)).toEqual([
     '0.333333333333',
-    expect.stringContaining('clock_timestamp'),
     expect.stringContaining('12 decimal places'),
   ])
   expect(await answerTo(update)).toEqual(['0.333333333333'])

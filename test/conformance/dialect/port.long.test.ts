@@ -22,9 +22,9 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
   })
   afterAll(() => server.remove())
 
-  it('answers, warns and refuses as statements.sql says', () =>
+  it.each(['statements.sql', 'differences.sql'])('answers, warns and refuses as %s says', (file) =>
     withJudge(server, async (judge) => {
-      const text = await readFile(new URL('statements.sql', import.meta.url), 'utf8')
+      const text = await readFile(new URL(file, import.meta.url), 'utf8')
       const wrong = []
       let wanted = ''
       for (const line of text.trim().split('\n')) {
@@ -33,7 +33,8 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
         if (verdict !== null && verdict.outcome !== wanted) wrong.push(describeVerdict(verdict))
       }
       expect(wrong).toEqual([])
-    }))
+    }),
+  )
 
   it('differs in no generated statement without a word', () =>
     withJudge(server, async (judge) => {
@@ -43,6 +44,48 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
         expect(verdict.outcome, describeVerdict(verdict)).not.toBe('silent')
       })
       expect(tally.count('equal')).toBeGreaterThan(660)
+    }))
+
+  it('enforces declared lengths in a database without other features of PostgreSQL', () =>
+    withJudge(server, async (judge) => {
+      await judge.prepare(`CREATE TABLE t (v varchar(2), c char(2), a varchar(2)[], b varchar(1200)[]);
+        CREATE TABLE copied AS SELECT v, c FROM t`)
+      await expectEqual(
+        judge,
+        "INSERT INTO t (b) VALUES (ARRAY[repeat('x', 1200), 'y'])",
+        'COPY t (c) FROM STDIN\nx\n',
+      )
+      for (const sql of [
+        "INSERT INTO t (v) VALUES ('abc')",
+        "INSERT INTO t (c) VALUES ('abc')",
+        "INSERT INTO t (a) VALUES ('{a,abc}')",
+        "INSERT INTO t (b) VALUES (ARRAY[repeat('x', 1201)])",
+        "INSERT INTO copied (v) VALUES ('abc')",
+        'COPY copied (v) FROM STDIN\nabc\n',
+      ])
+        for (const side of [judge.postgres, judge.port])
+          expect.soft((await side.ask(sql)).code, sql).toBe('22001')
+    }))
+
+  it('drops and empties nothing whose name has another case', () =>
+    withJudge(server, async ({ port }, node) => {
+      const own = [
+        'CREATE TABLE Orders AS SELECT 1',
+        'CREATE SCHEMA Sales',
+        'CREATE TABLE Sales.t AS SELECT 2',
+      ]
+      for (const sql of own) await collect((await node.query(sql, { database: 'shop' })).rows())
+      for (const sql of [
+        'DROP TABLE orders',
+        'DROP TABLE Orders',
+        'TRUNCATE Orders',
+        'TRUNCATE sales.t',
+      ])
+        expect.soft((await port.ask(sql)).code, sql).toBe('42P01')
+      await port.require(`DROP TABLE IF EXISTS orders, sales.t; DROP SCHEMA IF EXISTS Sales CASCADE;
+        CREATE TABLE IF NOT EXISTS Orders (n int)`)
+      expect((await port.require('SELECT * FROM "Orders", "Sales".t')).rows).toEqual([['1', '2']])
+      await port.require('TRUNCATE "Orders"; DROP TABLE "Orders", "Sales".t')
     }))
 
   it('finds names beyond ASCII where it keeps DuckDB from a wrong change', () =>
@@ -104,16 +147,16 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
           .toEqual((await judge.postgres.require(sql)).columns)
     }))
 
-  it('warns where it runs what PostgreSQL would refuse', () =>
+  it('refuses or warns where DuckDB would run what PostgreSQL refuses', () =>
     withJudge(server, async ({ port }) => {
       await port.require(`CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY, n int, v text);
         CREATE TABLE "Big" (n int); CREATE SCHEMA other`)
       const year = "strftime(now(), '%Y')"
       const warnings = {
         [`INSERT INTO t VALUES (DEFAULT, '19.0', '1.5' || ${year})`]: /^$/,
-        [`INSERT INTO t VALUES (7, 1, ${year})`]: /ignores GENERATED ALWAYS/,
-        [`INSERT INTO t (v, n) VALUES (${year}, '19.99')`]: /rounds a text/,
-        "/* bound */ UPDATE t SET n = '19.99' WHERE even(n) > 0": /rounds a text/,
+        [`INSERT INTO t VALUES (7, 1, ${year})`]: /^0A000 .*ignores GENERATED ALWAYS/,
+        [`INSERT INTO t (v, n) VALUES (${year}, '19.99')`]: /^0A000 .*rounds a text/,
+        "/* bound */ UPDATE t SET n = '19.99' WHERE even(n) > 0": /^0A000 .*rounds a text/,
         [`SELECT '19.99'::int, ${year}`]: /is rounded/,
         'SELECT 1 FROM T, public."Big"': /^$/,
         'TABLE big': /would not find "big"/,
@@ -121,8 +164,12 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
         'SET search_path = other; WITH t AS (SELECT 1) TABLE t': /^$/,
         'TABLE t': /would not find "t"/,
       }
-      for (const [sql, warning] of Object.entries(warnings))
-        expect.soft((await port.require(sql)).warnings.join(), sql).toMatch(warning)
+      for (const [sql, warning] of Object.entries(warnings)) {
+        const answer = await port.ask(sql)
+        const said =
+          answer.code === undefined ? answer.warnings.join() : `${answer.code} ${answer.message}`
+        expect.soft(said, sql).toMatch(warning)
+      }
     }))
 
   it('keeps types, identities, keys and indexes that another kind of client changes', () =>
@@ -171,7 +218,7 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
           expect.soft((await side.ask(sql)).code, sql).toBe(code)
     }))
 
-  it("answers as DuckDB for a stray label of DuckDB's own enum, and for the field 0", () =>
+  it("answers as DuckDB for a stray label of DuckDB's own enum, and for a computed field 0", () =>
     withJudge(server, async ({ port }) => {
       await port.require(`CREATE TABLE t AS SELECT 0 AS n, 'a,b' AS s,
         unnest(['sad', 'sad', 'glad'])::ENUM('sad', 'glad') AS m; CREATE VIEW v AS FROM t`)
@@ -180,7 +227,6 @@ describe.skipIf(postgresBin === null)('the port of a DuckDB database beside Post
         ["SELECT count(*) FROM v WHERE 'mad' <> m", '3', /no label/],
         ["SELECT count(*) FROM t WHERE m = ANY (ARRAY['glad', 'mad'])", '1', /^/],
         ["SELECT count(CASE m WHEN 'mad' THEN 1 END) FROM t", '0', /no label/],
-        ["SELECT count(*) FROM t WHERE split_part(s, ',', 0) = ''", '3', /field 0/],
         ["SELECT count(*) FROM t WHERE split_part(s, ',', n) = ''", '3', /^/],
       ] as const) {
         const answer = await port.ask(sql)

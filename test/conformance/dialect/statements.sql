@@ -117,21 +117,17 @@ CREATE TABLE means AS SELECT avg(stars) FROM items
 SELECT round(n / d, 2), trunc(n / d, 2), floor(n / d * 100), ceil(n / d * 100), round((n / d - 1) * 100), round(n / d * 100, -1), round(n::float8::numeric, 1), (n * 10 / d)::int, n / d - 1 > 0.1, n / d <= 0.67, n / d IN (0.07, 0.67) FROM (SELECT g * 0.01 AS n, d FROM generate_series(-230, 230) g, generate_series(1, 3) d) q ORDER BY n, d
 WITH RECURSIVE r (n, s, p) AS (SELECT 1, 0::numeric, 1000::numeric UNION ALL SELECT n + 1, s + 0.25, p * 1.05 FROM r WHERE n < 5) SELECT * FROM r
 SELECT price / 3 + 1, round(weight::numeric, 1) FROM items GROUP BY price / 3, weight::numeric
+SELECT coalesce(price, 0)::text, 'a'::char(3) FROM items
+INSERT INTO "Log" (id) VALUES (9), (1) ON CONFLICT (id) DO UPDATE SET n = 5 RETURNING id
+SELECT * FROM json_each('{"a": 1}')
 -- warned
 UPDATE teams SET total = 1 / 3.0
 INSERT INTO teams (total) VALUES (0.1234567890123)
-SELECT s::numeric FROM unnest('{0.1234567890123456}'::text[]) s
 SELECT substr('abc', -1, 3)
-INSERT INTO "Log" (id) VALUES (9), (1) ON CONFLICT (id) DO UPDATE SET n = 5 RETURNING id
+-- refused
 SELECT id FROM items ORDER BY doc
 SELECT id FROM items WHERE host > '10.0.0.10'
-SELECT coalesce(price, 0)::text FROM items
-SELECT regexp_replace('abc', 'a|abc', '')
-SELECT 'a'::char(3)
-SELECT ROW(1, 2)
 SELECT unnest(ARRAY[[1, 2], [3, 4]])
-SELECT * FROM json_each('{"a": 1}')
--- refused
 DELETE FROM items WHERE doc > '[]'
 UPDATE items SET host = '0:0::1'
 UPDATE teams SET tags[1] = 'x'
@@ -250,7 +246,7 @@ BEGIN
 ALTER SEQUENCE shared RESTART
 -- equal
 COMMIT
--- warned
+-- refused
 INSERT INTO twice (c) VALUES (1), (2)
 SELECT count(*) FROM (SELECT nextval('shared') AS n) q
 CREATE VIEW locking AS SELECT n FROM blanks FOR UPDATE

@@ -47,8 +47,7 @@ describe.skipIf(postgresBin === null)('stored results', { timeout: 300_000 }, ()
         CREATE ${kind} tenths AS SELECT t / q AS u FROM (VALUES (0.30, 3), (0.10, 1)) v (t, q)
         SELECT count(DISTINCT u) FROM tenths`,
       )
-      const texts = await judge.port.require('CREATE TABLE texts AS SELECT unit::text FROM prices')
-      expect(texts.warnings).not.toEqual([])
+      await expectAll(judge, 'refused', 'CREATE TABLE texts AS SELECT unit::text FROM prices')
     }),
   )
 

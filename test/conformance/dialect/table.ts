@@ -11,12 +11,10 @@ values on both, runs each function with an alias and through a view, and writes 
 
 - **Equal:** DuckDB's function of the same name gives PostgreSQL's answers.
 - **Translated:** the port writes other SQL, which gives them.
-- **Warned:** the statement gets DuckDB's answer and a WARNING. A change is refused if ordinary
-  values differ.
-- **Refused:** the statement fails with 0A000.
+- **Refused:** the statement fails with 0A000, and a hint.
 
-The tables show the types of the arguments. With \\*, that holds only for some values, such as
-infinities or certain patterns. All other signatures get PostgreSQL's answers.
+The tables show the types of the arguments that are refused. With \\*, that holds only for some
+values, such as infinities or certain patterns. All other signatures get PostgreSQL's answers.
 `
 
 const code = (text: string): string => `\`${text}\``
@@ -44,16 +42,15 @@ export class OutcomeTable {
   #section(topic: string, subjects: readonly Subject[]): string {
     const [equal, translated, rows]: [string[], string[], string[]] = [[], [], []]
     for (const [name, own] of Map.groupBy(subjects, (subject) => subject.name)) {
-      const cells = ['warned', 'refused'].map((outcome) => this.#cell(own, outcome))
-      if (cells.some(Boolean))
-        rows.push(`| ${code(name.replaceAll('|', '\\|'))} | ${cells.join(' | ')} |`)
+      const cell = this.#cell(own, 'refused')
+      if (cell !== '') rows.push(`| ${code(name.replaceAll('|', '\\|'))} | ${cell} |`)
       else (own.every(({ isSame }) => isSame) ? equal : translated).push(code(name))
     }
     return [
       `## ${topic.replace(/^./, (first) => first.toUpperCase())}s\n`,
       ...(equal.length === 0 ? [] : [`**Equal:** ${equal.join(', ')}.\n`]),
       `**Translated:** ${translated.join(', ')}.\n`,
-      `| ${topic} | warned | refused |\n| --- | --- | --- |\n${rows.join('\n')}\n`,
+      `| ${topic} | refused |\n| --- | --- |\n${rows.join('\n')}\n`,
     ].join('\n')
   }
 

@@ -107,14 +107,14 @@ describe.skipIf(postgresBin === null)('names at the port', { timeout: 120_000 },
     }),
   )
 
-  it('warns of each set_config that sets nothing', () =>
+  it('refuses each set_config that would set nothing', () =>
     withJudge(server, async ({ port }) => {
       for (const sql of [
         `${BOUND}SELECT set_config('role', 'reader', false)`,
         `${BOUND}SELECT 1, set_config('app.tenant', '1', false)`,
         "SELECT set_config('app.tenant', lower('A'), false)",
       ])
-        expect.soft(JSON.stringify(await port.ask(sql)), sql).toMatch(/set_config\(\) .*nothing/)
+        expect.soft((await port.ask(sql)).code, sql).toBe('0A000')
     }))
 
   it('notices the names that another kind of client creates and drops', () =>
@@ -131,8 +131,8 @@ describe.skipIf(postgresBin === null)('names at the port', { timeout: 120_000 },
         ['CREATE TABLE Native (Id int)', 'INSERT INTO native (id) VALUES (4) RETURNING ID', '4'],
         ['CREATE SEQUENCE OrderIds', "SELECT nextval('OrderIds')", '1'],
         ['CREATE VIEW Big AS SELECT 1', 'DROP VIEW big', '42P01'],
-        ['SELECT 1', 'DROP VIEW IF EXISTS Big; CREATE VIEW Big AS SELECT 2; TABLE big', '2'],
-        ['CREATE SCHEMA Sales', 'CREATE SCHEMA IF NOT EXISTS Sales; DROP SCHEMA Sales', ''],
+        ['SELECT 1', 'DROP VIEW IF EXISTS "Big"; CREATE VIEW Big AS SELECT 2; TABLE big', '2'],
+        ['CREATE SCHEMA Sales', 'CREATE SCHEMA IF NOT EXISTS Sales; DROP SCHEMA "Sales"', ''],
         ['SELECT 1', 'SET search_path = app; SELECT "ID" FROM "NATIVE"', '4'],
       ] as const) {
         await collect((await node.query(change, { database: 'shop' })).rows())

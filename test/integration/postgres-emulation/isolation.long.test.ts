@@ -451,3 +451,36 @@ it('lets a checkout wait for its row, and keep the ID of its order', async () =>
   expect(await valuesOf(b, 'SELECT *, lastval() FROM checkouts ORDER BY id')).toBe('1,a,2,2,b,2')
   expect(await valuesOf(b, get(1))).toBe('12')
 })
+
+describe('LOCK TABLE', () => {
+  const ADD_NEXT = 'INSERT INTO test SELECT max(id) + 1, 0 FROM test'
+
+  it.each(['', 'IN SHARE ROW EXCLUSIVE MODE'])(
+    '%s waits for the holder, and sees its rows',
+    async (mode) => {
+      await a.query(`BEGIN; LOCK TABLE test ${mode}`)
+      const locked = far.query(`BEGIN; LOCK public.test ${mode}`)
+      expect(await Promise.race([locked, sleep(600, 'waits')])).toBe('waits')
+      await a.query(`${ADD_NEXT}; COMMIT`)
+      await locked
+      expect(await valuesOf(far, 'SELECT max(id) FROM test')).toBe('3')
+      await far.query('COMMIT')
+    },
+  )
+
+  it('keeps out an INSERT, and no reader', async () => {
+    await a.query('BEGIN; LOCK TABLE test')
+    const added = b.query('INSERT INTO test VALUES (9, 9)')
+    expect(await Promise.race([added, sleep(600, 'waits')])).toBe('waits')
+    await c.query('BEGIN; LOCK TABLE test IN ACCESS SHARE MODE; TABLE test; COMMIT')
+    expect(await codeOf(c.query('BEGIN; LOCK TABLE test NOWAIT'))).not.toBe('ok')
+    await c.query('ROLLBACK')
+    await a.query('COMMIT')
+    expect((await added).rowCount).toBe(1)
+  })
+
+  it('needs a transaction and a table', async () => {
+    expect(await codeOf(a.query('LOCK TABLE test'))).toBe('25P01')
+    expect(await codeOf(a.query('SELECT 1; LOCK TABLE test, missing'))).toBe('42P01')
+  })
+})

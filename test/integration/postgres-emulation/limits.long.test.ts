@@ -92,18 +92,15 @@ it('keeps a cursor open after a cancel request between two statements', async ()
   expect((await client.query('MOVE 900000 IN c')).rowCount).toBe(900_000)
 })
 
-it.each(["set_config('app.tenant', 'e', false)", 'pg_backend_pid()', 'txid_current()'])(
-  'warns of %s within COPY',
-  async (call) => {
-    const client = new pg.Client(await shopUrlAt(primary))
-    await client.connect()
-    onTestFinished(() => client.end())
-    const notices: unknown[] = []
-    client.on('notice', ({ message }) => notices.push(message))
-    await client.query(`COPY (SELECT ${call}) TO STDOUT`)
-    expect(notices).toEqual([expect.stringContaining(`${call.split('(')[0]}()`)])
-  },
-)
+it.each(['pg_backend_pid()', 'txid_current()'])('warns of %s within COPY', async (call) => {
+  const client = new pg.Client(await shopUrlAt(primary))
+  await client.connect()
+  onTestFinished(() => client.end())
+  const notices: unknown[] = []
+  client.on('notice', ({ message }) => notices.push(message))
+  await client.query(`COPY (SELECT ${call}) TO STDOUT`)
+  expect(notices).toEqual([expect.stringContaining(`${call.split('(')[0]}()`)])
+})
 
 it("refuses a view in DuckDB's own SQL whose stars multiply", async () => {
   const session = await at(primary)

@@ -231,7 +231,7 @@ const WARNERS: ReadonlyArray<readonly [string, (sql: string) => Promise<string>]
   ],
 ]
 
-describe.each(WARNERS)('warnings through %s', (_, warnings) => {
+describe.each(WARNERS)('warnings through %s', (way, warnings) => {
   it.each([
     ['CREATE SEQUENCE IF NOT EXISTS t_id_seq', /"t_id_seq" .* continues/, '3'],
     ['CREATE SEQUENCE t_id_seq', /"t_id_seq" .* replaces/, '1'],
@@ -247,6 +247,7 @@ describe.each(WARNERS)('warnings through %s', (_, warnings) => {
     await define(`CREATE TABLE p (id serial, a int); CREATE UNIQUE INDEX one ON p (a);
       CREATE TABLE c (a int CONSTRAINT up REFERENCES p (a) ON UPDATE CASCADE);
       INSERT INTO p (a) VALUES (1), (2); INSERT INTO c VALUES (1)`)
+    if (way === 'the port') return expect(await port('DROP INDEX one')).toMatch(/^2BP01/)
     expect(await warnings('DROP INDEX one')).toMatch(/"up" of table "c" has lost its unique index/)
     expect(await port('INSERT INTO c VALUES (9)')).toBe('23503 up')
     expect(await warnings('CREATE UNIQUE INDEX one ON p (a)')).toBe('')

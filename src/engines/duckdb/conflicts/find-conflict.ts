@@ -64,7 +64,7 @@ export async function findConflict(
 }
 
 function excludes(one: Footprint, other: Footprint, table: string): boolean {
-  if (one.has(table, 'alter')) return other.changes(table) || other.takesRows(table)
+  if (one.has(table, 'alter', 'lock table')) return other.changes(table) || other.takesRows(table)
   const isInPlace = one.has(table, 'update') && one.has(table, 'in place')
   return (isInPlace || one.has(table, 'lock all')) && other.takesRows(table)
 }

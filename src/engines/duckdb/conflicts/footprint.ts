@@ -3,8 +3,9 @@ import { ANY, type Change } from '../statements/table-uses.ts'
 
 /**
  * `in place`: updates of the table, and those of its triggers, may keep the rows where they are.
+ * `lock all` locks the rows that exist, and `lock table` keeps out new ones too.
  */
-export type Use = Change | 'in place' | 'lock rows' | 'lock all'
+export type Use = Change | 'in place' | 'lock rows' | 'lock all' | 'lock table'
 export type TableUse = readonly [table: string, use: Use]
 
 /** Further tables count as all. */
@@ -45,7 +46,7 @@ export class Footprint {
 
   /** Whether existing rows of the table are changed or locked. */
   takesRows(table: string): boolean {
-    return this.has(table, 'update', 'delete', 'alter', 'lock rows', 'lock all')
+    return this.has(table, 'update', 'delete', 'alter', 'lock rows', 'lock all', 'lock table')
   }
 
   *[Symbol.iterator](): Generator<TableUse> {

@@ -53,7 +53,8 @@ export async function prepareLocks(
   const query = isPlain ? await lockingQuery(writer, statement, only) : null
   const tables = query?.tables.map(({ table }) => table) ??
     (await tablesRead(statement.outline, writer)) ?? [ANY]
-  await writer.claim(tables.map((table) => [table, query === null ? 'lock all' : 'lock rows']))
+  const whole = statement.marks.locksTables ? 'lock table' : 'lock all'
+  await writer.claim(tables.map((table) => [table, query === null ? whole : 'lock rows']))
   return query
 }
 

@@ -10,7 +10,6 @@ import { unindexedWarning } from '../../../sql/schema/foreign-keys.ts'
 import { usesSequence } from '../../../sql/schema/left-sequences.ts'
 import {
   type Constraint,
-  hasPostgresRules,
   isSameTable,
   qualified,
   type Table,
@@ -108,11 +107,7 @@ export class FollowedChange implements FollowUp {
       target.isAlter && table !== undefined
         ? { table, columns: await stored.columns(table) }
         : undefined
-    const keepsKeyNames = tables.some(
-      (each) => each.record && hasPostgresRules(each.schema, each.record),
-    )
-    if (target.isRename && table?.record && keepsKeyNames)
-      keepKeyNames(table.record, await stored.uniqueKeys(table))
+    if (target.isRename && table?.record) keepKeyNames(table.record, await stored.uniqueKeys(table))
     const sequences = ownedSequences(tables)
     const before = { tables, records, sequences, enforcedKeys, keyedTables, lifted, altered }
     return new FollowedChange(stored, triggers, target, { ...before, unkeyed, unindexed })

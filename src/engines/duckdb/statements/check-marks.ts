@@ -22,7 +22,7 @@ import {
   TABLE_DEFINITION_QUERY,
   VIEW_DEFINITION_QUERY,
 } from '../../../sql/table-record.ts'
-import { viewDigest } from '../../../sql/view-quotients.ts'
+import { viewDigest } from '../../../sql/view-notes.ts'
 import { describeColumns, type Prepare } from './description.ts'
 
 const RELATIONS_MAX = 1_024

@@ -27,6 +27,8 @@ export interface NameUse {
   readonly parameter?: number
   /** The name is part of a foreign key, which may refer to the table that is being created. */
   readonly isReference?: boolean
+  /** The statement destroys the object, so the name must have its very case. */
+  readonly isExact?: boolean
 }
 
 export const KINDS: Readonly<Record<string, NameUse['kind']>> = {
@@ -101,7 +103,8 @@ export function nameUsesOf(statement: unknown, text: StatementText): NameUse[] {
       return true
     })
   visit(statement, [])
-  return uses
+  const destroys = /^(?:Drop|Truncate)Stmt$/.test(unwrap(statement)[0])
+  return destroys ? uses.map((use) => ({ ...use, isExact: true })) : uses
 }
 
 function kindOf({ removeType, renameType, objtype }: Fields): NameUse['kind'] | undefined {

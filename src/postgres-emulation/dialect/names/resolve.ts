@@ -61,7 +61,7 @@ export function resolveNames(
     text ??= new StatementText(sql)
     if (parameter !== undefined) values = values?.with(parameter, name) ?? null
     else if (text.tokens[at]?.kind === 'string') text.replace(at, at, sqlString(name))
-    // Only the schema is added, so that a new table keeps its case under DuckDB's rules.
+    // Only the schema is added, so that a new table keeps its case in DuckDB's SQL.
     else if (use.kind === 'table' && written.length === 1 && parts.length === 2)
       text.before(at, `${nameSql(parts[0] as string)}.`)
     else text.replace(at, at + 2 * written.length - 2, name)
@@ -149,7 +149,7 @@ class Resolver {
     if (found === undefined) return
     const meant = `${found.schema === 'main' ? 'public' : nameSql(found.schema)}.${nameSql(found.name)}`
     this.warnings.push({
-      kind: 'unusual',
+      isOnce: true,
       message: `PostgreSQL would not find "${use.parts.join('.')}", which is read as ${meant}`,
       hint: `Write ${meant} if you mean that ${found.kind}.`,
     })
@@ -188,7 +188,9 @@ class Resolver {
   #holds(schema: string, use: NameUse, name: string): boolean {
     if (use.isReference && this.newTable?.[0] === schema && this.newTable[1] === name) return true
     const found = this.#namesakes(schema, use, name).filter((each) =>
-      this.#fits(name, each, use.role),
+      use.isExact === true
+        ? each.name === name && each.schema === schema
+        : this.#fits(name, each, use.role),
     )
     if (found.length === 0 || !this.#hasSchema(schema)) return false
     this.quoted.push(...found.flatMap(({ quoted }) => quoted ?? []))
@@ -236,7 +238,10 @@ class Resolver {
     const { names, dialect } = this.#scope
     if (dialect === 'duckdb') return null
     const [other] = names(name, SCHEMA_ITSELF)
-    if (other === undefined || this.#fits(name, other, use.role))
+    if (
+      other === undefined ||
+      (use.isExact ? other.name === name : this.#fits(name, other, use.role))
+    )
       return use.role === 'create' ? use.parts.with(-1, this.#engineSchema(name)) : null
     if (use.role === 'create') throw cannotTell(name, other.name)
     return missing(use, other)

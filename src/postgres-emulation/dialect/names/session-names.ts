@@ -2,6 +2,7 @@
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { namesDigest } from '../../../query-protocol/description.ts'
 import { columnsMark } from '../../../sql/column-marks.ts'
+import type { TableRecord } from '../../../sql/schema/table.ts'
 import { firstWord } from '../../../sql/statements.ts'
 import type { StoredNames } from '../../../sql/stored-names.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
@@ -76,11 +77,11 @@ export function forClient(
   return { ...plan, sql, originOf, resolved: { sql: text.toString(), values } }
 }
 
-/** Returns the statement that records any quoted names and quotients of `CREATE TABLE … AS`. */
+/** Returns the statement that records the quoted names and the types of `CREATE TABLE … AS`. */
 export function recordOfNewTable(
   sql: string,
   { newTable, quoted }: Resolved,
-  quotients: readonly string[] = [],
+  notes: TableRecord['columns'] = [],
 ): string | undefined {
   if (newTable === null || firstWord(sql, 'duckdb') !== 'CREATE') return undefined
   const text = new StatementText(sql)
@@ -88,7 +89,7 @@ export function recordOfNewTable(
     kind === 'name' ? nameParts(text.written(at)) : [],
   )
   const names = [...new Set([...own, ...quoted])].filter((name) => /[A-Z]/.test(name))
-  return names.length + quotients.length === 0
+  return names.length + notes.length === 0
     ? undefined
-    : firstRecord({ schema: newTable[0], name: newTable[1] }, names, quotients)
+    : firstRecord({ schema: newTable[0], name: newTable[1] }, names, notes)
 }

@@ -21,8 +21,8 @@ const VARIANTS_MAX = 8
 /** A plan keeps its first values alive. */
 const CHARACTERS_MAX = 16_384
 const OF_ROWS: ReadonlySet<string> = new Set(['SELECT', 'INSERT', 'UPDATE', 'DELETE', 'WITH'])
-/** Such calls are planned with the values of their arguments, or with the session's numbers. */
-const NEEDS_SESSION = /(?:next|set|curr|last)val|set_config/i
+/** Such calls are planned with the values of their arguments, the session's numbers or the time. */
+const NEEDS_SESSION = /(?:next|set|curr|last)val|set_config|statement_timestamp/i
 
 export interface PlanRequest extends ClientParameters {
   /** Returns a way to ask the copy at which a read or a change would run. */

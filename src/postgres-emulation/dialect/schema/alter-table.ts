@@ -6,7 +6,7 @@ import { castAs, engineTypeOf, isInteger, type SqlType } from '../typed/types.ts
 import { fold } from '../../../sql/names.ts'
 import { checkActionOrder } from './action-order.ts'
 import { addColumn, addConstraint, addIdentity, defaultOf, setType } from './definitions.ts'
-import { type Draft, unsupported } from './draft.ts'
+import { checkCase, type Draft, unsupported } from './draft.ts'
 import { assignedSql, fittedSql, type Definition, readExpression, typeOf } from './expressions.ts'
 import { type ForeignKey, foreignKeysOf } from '../../../sql/schema/foreign-keys.ts'
 import { alterSequence, columnOf, dropSequenceOf, fitSequence, readOptions } from './sequences.ts'
@@ -124,9 +124,9 @@ function setDefault({ draft, table }: Definition, column: Column, value: string 
   )
 }
 
-function hasColumn(draft: Draft, table: Table, name: string): boolean {
-  const found = table.columns.find((column) => isSameName(column.name, name))
-  draft.checkCase(name, found, table.quoted)
+function hasColumn({ columns, quoted }: Table, name: string): boolean {
+  const found = columns.find((column) => isSameName(column.name, name))
+  checkCase(name, found, quoted)
   return found !== undefined
 }
 
@@ -135,7 +135,7 @@ function checkRetyped(draft: Draft, table: Table, column: Column, old: SqlType):
   const type = typeOf(column)
   if (engineTypeOf(type) === engineTypeOf(old) || type.name === 'enum' || old.name === 'enum')
     return
-  if (!draft.hasEngineRules) checkColumnName(draft, table, column.name)
+  checkColumnName(draft, table, column.name)
   const stored = [
     ...table.constraints.map(({ expression }) => expression),
     ...table.columns.map((each) => (each.isGenerated ? each.default : null)),
@@ -156,7 +156,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   AT_AddColumn: (definition, fields) => {
     const { draft, table } = definition
     const [, defined] = unwrap(fields['def'])
-    if (fields['missing_ok'] === true && hasColumn(draft, table, String(defined['colname']))) return
+    if (fields['missing_ok'] === true && hasColumn(table, String(defined['colname']))) return
     const constraints = addColumn(definition, defined)
     const column = table.columns.at(-1) as Column
     checkColumnName(draft, table, column.name)
@@ -168,8 +168,10 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
   AT_DropColumn: ({ draft, table }, fields) => {
     const written = String(fields['name'])
-    const isThere = table.columns.some((each) => isSpellingOf(written, each.name, table.quoted))
-    if (fields['missing_ok'] === true && !(isThere && hasColumn(draft, table, written))) return
+    const found = table.columns.find((each) => isSpellingOf(written, each.name, table.quoted))
+    if (fields['missing_ok'] === true && found === undefined) return
+    // The capitals may have been quoted, which only this port records.
+    if (fields['missing_ok'] === true) checkCase(written, found, [found?.name ?? ''])
     const column = columnOf(table, written)
     const { name } = column
     checkColumnName(draft, table, name)

@@ -5,6 +5,7 @@ import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { toListText } from '../../catalog/rewriting/operators.ts'
 import { UNBOUNDED_NUMERIC } from '../../encoding/literals.ts'
 import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
+import { COLLATION_HINT, isOfLanguage } from '../typed/collations.ts'
 import { type Draft, unsupported } from './draft.ts'
 import {
   assignedSql,
@@ -14,7 +15,7 @@ import {
   noteType,
   readExpression,
 } from './expressions.ts'
-import { changesRows, foreignKeysOf, isCircular } from '../../../sql/schema/foreign-keys.ts'
+import { changesRows } from '../../../sql/schema/foreign-keys.ts'
 import { columnOf, numberColumn } from './sequences.ts'
 import { usesColumn } from '../../../sql/schema/column-uses.ts'
 import { findToken, itemEnd, nextParentheses, startOf } from './source.ts'
@@ -68,30 +69,23 @@ export function setType(definition: Definition, column: Column, type: Fields, la
     column.declared = { name, size, isArray }
     if (name !== 'timestamp') column.type = isArray ? `${name}[]` : name
   }
-  if (size !== undefined && !isEnum) keepExact(draft, column, name, size)
-  if (draft.hasEngineRules && !isEnum && !column.declared?.isRounded) column.declared = undefined
+  if (size !== undefined && !isEnum) keepExact(column, name, size)
   const respelled =
     name === 'numeric' && size === undefined ? UNBOUNDED_NUMERIC : (SERIALS[name] ?? FLOATS[name])
   if (respelled !== undefined)
     column.type = respelled + '[]'.repeat(listOf(type['arrayBounds']).length)
   // PostgreSQL ignores the declared length of an array.
-  if (!draft.hasEngineRules) column.type = column.type.replace(/\[\d+\]$/, '[]')
+  column.type = column.type.replace(/\[\d+\]$/, '[]')
   noteType(definition, column, type)
-  if (isArray && size !== undefined && RECORDED_TYPES.has(name))
-    draft.warnings.push(`the length of the items of column "${column.name}" is not checked`)
 }
 
-/** Marks or reports a column whose values PostgreSQL pads or rounds, and DuckDB does not. */
-function keepExact(draft: Draft, column: Column, type: string, size: number): void {
+/** Marks a column whose values PostgreSQL pads or rounds, and DuckDB does not. */
+function keepExact(column: Column, type: string, size: number): void {
   const isHonoured = size >= 6 || (type === 'timestamp' && size % 3 === 0)
   if (type !== 'bpchar' && type !== 'interval' && (!TIME_TYPES.has(type) || isHonoured)) return
-  if (draft.hasEngineRules && type.startsWith('timestamp') && column.declared?.isArray === false)
-    column.declared = { ...column.declared, isRounded: true }
-  else if (draft.hasEngineRules)
-    draft.warnings.push(`the values of column "${column.name}" are neither padded nor rounded`)
-  else if (column.declared?.isArray === false)
-    column.declared = { ...column.declared, isExact: true }
-  else throw unsupported(`the size or the fields of column "${column.name}"`, 'Leave them out.')
+  if (column.declared?.isArray !== false)
+    throw unsupported(`the size or the fields of column "${column.name}"`, 'Leave them out.')
+  column.declared = { ...column.declared, isExact: true }
 }
 
 /**
@@ -100,7 +94,7 @@ function keepExact(draft: Draft, column: Column, type: string, size: number): vo
  */
 export function addColumn(definition: Definition, fields: Fields): Fields[] {
   const { draft, text, table } = definition
-  const name = draft.spell(String(fields['colname']), text, startOf(text, fields))
+  const name = String(fields['colname'])
   if (table.columns.some((column) => isSameName(column.name, name)))
     throw new SessionError('42701', `column "${name}" of relation "${table.name}" already exists`)
   const column: Column = {
@@ -113,7 +107,7 @@ export function addColumn(definition: Definition, fields: Fields): Fields[] {
     source: null,
   }
   table.columns.push(column)
-  table.quoted.push(String(fields['colname']))
+  table.quoted.push(name)
   const clauses = listOf(fields['constraints']).map((clause) => unwrap(clause)[1])
   const collation = fields['collClause'] as Fields | undefined
   const starts = [...clauses, ...(collation ? [collation] : [])].map((each) => startOf(text, each))
@@ -174,10 +168,11 @@ export function defaultOf(
     isNow && !/^(?:var|text|char)/i.test(type)
       ? null
       : assignedSql(definition, readExpression(definition, node), column)
-  // Frameworks compare a default with their own, so only a constant that is too long is changed.
+  // Frameworks compare a default with their own, so only a text that may not fit is changed.
   const [, spaced = ''] = /^'((?:[^']|'')* )'$/.exec(translated ?? '') ?? []
   const isLong = Array.from(spaced.replaceAll("''", "'")).length > (declared?.size ?? Infinity)
-  if (translated !== null) return isLong ? fittedSql(translated, column) : translated
+  if (translated !== null)
+    return isLong || declared?.name === 'bpchar' ? fittedSql(translated, column) : translated
   const isArrayText = /(?:\]|\barray)$/i.test(type) && /^'\{.*\}'$/s.test(value)
   return isArrayText ? `'${toListText(value.slice(1, -1))}'` : value
 }
@@ -186,7 +181,8 @@ export function defaultOf(
 function setCollation(column: Column, clause: Fields): void {
   const name = namesOf(clause['collname']).join('.').replace('pg_catalog.', '')
   if (['C', 'POSIX', 'ucs_basic'].includes(name)) column.hasAsciiCase = true
-  else if (name !== 'default') column.type += ` COLLATE ${sqlIdentifier(name)}`
+  else if (isOfLanguage(name)) throw unsupported(`the collation "${name}"`, COLLATION_HINT)
+  else if (!/^(?:default|C\.utf8)$/.test(name)) column.type += ` COLLATE ${sqlIdentifier(name)}`
 }
 
 export function addIdentity({ draft, table }: Definition, column: Column, clause: Fields): void {
@@ -234,12 +230,14 @@ function addCheck(definition: Definition, fields: Fields): void {
   const columns = table.columns.map(({ name }) => name).filter((c) => usesColumn(expression, c))
   const given = fields['conname'] as string | undefined
   const name = given ?? draft.chooseName(table, columns.length === 1 ? columns : [], 'check')
-  table.constraints.push({ name, kind: 'c', columns, expression, ...naming(draft, fields) })
+  table.constraints.push({ name, kind: 'c', columns, expression })
 }
 
 function addKey({ draft, table }: Definition, fields: Fields, written: string[]): void {
   const isPrimary = fields['contype'] === 'CONSTR_PRIMARY'
   if (fields['nulls_not_distinct'] === true) throw nullsNotDistinct()
+  if (fields['deferrable'] === true)
+    throw unsupported('deferring a unique or primary key', 'Declare the key without DEFERRABLE.')
   if (fields['indexname'] !== undefined)
     throw unsupported('USING INDEX', 'Drop the index, and name the columns in the constraint.')
   if (isPrimary && table.constraints.some(({ kind }) => kind === 'p'))
@@ -250,20 +248,12 @@ function addKey({ draft, table }: Definition, fields: Fields, written: string[])
   const given = fields['conname'] as string | undefined
   const name =
     given ?? draft.chooseName(table, isPrimary ? [] : written, isPrimary ? 'pkey' : 'key')
-  if (fields['deferrable'] === true)
-    draft.warnings.push(`constraint "${name}" is checked at once: DuckDB cannot defer it`)
   if (isPrimary) for (const column of written) columnOf(table, column).isNullable = false
   table.constraints.push({
     name,
     kind: isPrimary ? 'p' : 'u',
     columns: written,
-    ...naming(draft, fields),
   })
-}
-
-/** Under DuckDB's rules, it also names the constraints that the statement leaves unnamed. */
-function naming(draft: Draft, fields: Fields): Pick<Constraint, 'isUnnamed'> {
-  return draft.hasEngineRules && !('conname' in fields) ? { isUnnamed: true } : {}
 }
 
 export function nullsNotDistinct(): SessionError {
@@ -289,34 +279,22 @@ function addForeignKey({ draft, table }: Definition, fields: Fields, columns: st
     isDeferred: fields['initdeferred'] === true,
   }
   const isSimple = ![rules.onDelete, rules.onUpdate].some(changesRows) && !rules.isDeferrable
-  const withoutTriggers = isSimple && draft.isNew(table) ? 'engine' : 'nothing'
-  const isEngines = draft.hasEngineRules && withoutTriggers === 'engine'
+  if (!draft.objects.hasTriggers && !(isSimple && draft.isNew(table)))
+    throw unsupported(
+      'in a file from before DuckDB 2.0, a foreign key with an action, deferred or added later,',
+      'Stop the node, and convert the file with rdb db:convert FILE.',
+    )
   const reference: Reference = {
     table: { schema: parent.schema, name: parent.name },
     columns: referenced,
     ...rules,
-    keptBy: draft.objects.hasTriggers && !isEngines ? 'triggers' : withoutTriggers,
+    keptBy: draft.objects.hasTriggers ? 'triggers' : 'engine',
   }
   const name = (fields['conname'] as string | undefined) ?? draft.chooseName(table, columns, 'fkey')
-  const constraint: Constraint = {
-    name,
-    kind: 'f',
-    columns,
-    reference,
-    ...(isEngines ? naming(draft, fields) : {}),
-  }
+  const constraint: Constraint = { name, kind: 'f', columns, reference }
   table.constraints.push(constraint)
   draft.unchecked.add(constraint)
   draft.change(table)
-  const key = { table, constraint, reference }
-  if (reference.keptBy === 'nothing')
-    draft.warnings.push(
-      `foreign key "${name}" is not enforced: stop the node, and convert the file to DuckDB 2.0 with rdb db:convert FILE`,
-    )
-  else if (changesRows(rules.onDelete) && isCircular(key, foreignKeysOf(draft.tables)))
-    draft.warnings.push(
-      `foreign key "${name}" refuses to delete a referenced row: DuckDB cannot run ON DELETE in a circle of tables`,
-    )
 }
 
 /** @throws SessionError unless the columns are unique */

@@ -5,7 +5,6 @@
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { type EngineObjects, hasPublicSchema } from '../../catalog/engine-objects.ts'
-import type { StatementText } from '../syntax/statement-text.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
 import { fold } from '../../../sql/names.ts'
 import {
@@ -20,7 +19,6 @@ import {
   columnList,
   commentOn,
   type Constraint,
-  hasPostgresRules,
   isSameName,
   isSameTable,
   qualified,
@@ -70,11 +68,18 @@ export function cannotRebuild(table: string): SessionError {
   )
 }
 
+/** Refuses IF EXISTS or IF NOT EXISTS where only DuckDB finds the name. @throws SessionError */
+export function checkCase(
+  wanted: string,
+  found?: { readonly name: string },
+  quoted?: readonly string[],
+): void {
+  if (found && !isSpellingOf(wanted, found.name, quoted)) throw cannotTell(wanted, found.name)
+}
+
 export class Draft {
   readonly objects: EngineObjects
   tables: Table[]
-  /** Whether new definitions follow DuckDB's rules instead of PostgreSQL's: see `rules.ts`. */
-  readonly hasEngineRules: boolean
   readonly warnings: string[] = []
   /** Statements that run after old tables are dropped, and before new ones are created. */
   readonly between: Step[] = []
@@ -94,7 +99,7 @@ export class Draft {
   /** The left sequences that the statement drops to use their names. */
   readonly #replaced: TableName[] = []
 
-  constructor(objects: EngineObjects, needsPostgresRules = false) {
+  constructor(objects: EngineObjects) {
     this.objects = objects
     this.#stored = new Map(
       readTables(objects).map((table) => [
@@ -103,28 +108,9 @@ export class Draft {
       ]),
     )
     this.tables = [...this.#stored.keys()]
-    this.hasEngineRules =
-      !needsPostgresRules && !this.tables.some((table) => hasPostgresRules(table.schema, table))
     // PostgreSQL keeps the name of a key when its table or column is renamed. DuckDB does not.
-    if (!this.hasEngineRules)
-      for (const { constraints } of this.tables)
-        for (const key of constraints) if ('pu'.includes(key.kind)) delete key.isUnnamed
-  }
-
-  /** Returns the spelling of a new name, which the statement has at or after the token `start`. */
-  spell(name: string, text: StatementText, start: number): string {
-    const at = text.tokens.findIndex((token, index) => index >= start && token.text === name)
-    return this.hasEngineRules && text.tokens[at]?.kind === 'word' ? text.written(at) : name
-  }
-
-  /**
-   * Refuses IF EXISTS or IF NOT EXISTS where it may be only DuckDB that finds the name. Under
-   * PostgreSQL's rules, capitals were probably quoted, which versions before 0.6 did not record.
-   * @throws SessionError
-   */
-  checkCase(wanted: string, found?: { readonly name: string }, quoted?: readonly string[]): void {
-    if (found && !isSpellingOf(wanted, found.name, this.hasEngineRules ? quoted : [found.name]))
-      throw cannotTell(wanted, found.name)
+    for (const { constraints } of this.tables)
+      for (const key of constraints) if ('pu'.includes(key.kind)) delete key.isUnnamed
   }
 
   /** Returns DuckDB's name for a schema, which may be absent. */

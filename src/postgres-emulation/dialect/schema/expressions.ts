@@ -1,8 +1,9 @@
 /** Translates the expressions of a table: defaults, checks, keys and conversions. */
-import { asQuotient } from '../typed/stored-quotients.ts'
+import { asQuotient } from '../typed/declared-types.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
 import { nameParts, type StatementText } from '../syntax/statement-text.ts'
-import { assign, convert, settle, withoutSurplusSpaces } from '../typed/casts.ts'
+import { assign, convert, settle } from '../typed/casts.ts'
+import { fitted } from '../typed/lengths.ts'
 import { type Environment, innerScope, NotPostgres, type Scope, valueOf } from '../typed/context.ts'
 import { nameSql } from '../typed/sql-text.ts'
 import { beginTranslation, refusalOf } from '../typed/translate.ts'
@@ -44,7 +45,11 @@ function attempt<T>({ draft, table, session }: Definition, work: (scope: Scope) 
     },
     type: (name) => ({ name: isEnum(name) ? 'enum' : 'native' }),
   }
-  const [outer, differences] = beginTranslation(environment, { values: [], typeIds: [] }, true)
+  const [outer, { differences, warnings }] = beginTranslation(
+    environment,
+    { values: [], typeIds: [] },
+    true,
+  )
   const columns = table.columns.map((each) => ({
     name: each.name,
     sql: nameSql(each.name),
@@ -53,10 +58,8 @@ function attempt<T>({ draft, table, session }: Definition, work: (scope: Scope) 
   }))
   try {
     const result = work(innerScope(outer, [{ alias: table.name, columns }]))
-    for (const difference of differences.values()) {
-      if (difference.kind === 'plain') throw refusalOf(difference)
-      draft.warnings.push(difference.message)
-    }
+    if (differences[0] !== undefined) throw refusalOf(differences[0])
+    draft.warnings.push(...warnings.keys())
     return result
   } catch (error) {
     if (error instanceof NotPostgres) return null
@@ -115,9 +118,9 @@ export function assignedSql(
   return isPlain ? sql : assigned.sql
 }
 
-/** Cuts the spaces that do not fit into a column of the type `varchar(n)` or `char(n)`. */
+/** Cuts or adds the spaces that make a text fit a column of the type `varchar(n)` or `char(n)`. */
 export function fittedSql(sql: string, { declared }: Column): string {
   if (declared?.size === undefined || declared.isArray || !declared.name.endsWith('char'))
     return sql
-  return withoutSurplusSpaces(castAs(sql, TEXT), declared.size).sql
+  return fitted(castAs(sql, TEXT), declared.name, declared.size).sql
 }

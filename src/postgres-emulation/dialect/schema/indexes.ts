@@ -2,11 +2,11 @@
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
-import { type ForeignKey, unindexedWarning } from '../../../sql/schema/foreign-keys.ts'
+import type { ForeignKey } from '../../../sql/schema/foreign-keys.ts'
 import { dropDependents, keysTo } from './alter-table.ts'
 import { nullsNotDistinct } from './definitions.ts'
 import { type Definition, expressionSql } from './expressions.ts'
-import type { Draft } from './draft.ts'
+import { checkCase, type Draft } from './draft.ts'
 import { columnOf } from './sequences.ts'
 import { findToken, itemEnd, startOf } from './source.ts'
 import { createIndex } from './table-sql.ts'
@@ -33,7 +33,7 @@ export function addIndex(definition: Definition, fields: Fields, hasUpdated: boo
   if ('idxname' in fields) {
     const [owner, other] = findIndex(draft, { schema: table.schema, name }) ?? []
     if (fields['if_not_exists'] === true && draft.isTaken({ schema: table.schema, name }))
-      return draft.checkCase(name, other, owner?.quoted)
+      return checkCase(name, other, owner?.quoted)
     draft.checkFree({ schema: table.schema, name })
   }
   // Only a unique index has an effect on answers.
@@ -62,7 +62,7 @@ export function addIndex(definition: Definition, fields: Fields, hasUpdated: boo
   })
   const where = findToken(text, start - 1, 'where') + 1
   const index: Index = {
-    name: 'idxname' in fields ? draft.spell(name, text, 2) : name,
+    name,
     isUnique: fields['unique'] === true,
     method: fields['accessMethod'] === 'art' ? 'btree' : String(fields['accessMethod']),
     keys,
@@ -95,11 +95,8 @@ export function dropIndex(draft: Draft, name: TableName, statement: Fields): voi
   const backed = index.isUnique && isKnown ? keysTo(draft, table).filter(isBacked) : []
   table.indexes = table.indexes.filter((other) => other !== index)
   const dependents = backed.filter((key) => !isBacked(key))
-  // PostgreSQL would refuse. The keys stay, so that a script can create the index again.
-  if (statement['behavior'] !== 'DROP_CASCADE')
-    draft.warnings.push(...dependents.map((key) => unindexedWarning(key.table, key.constraint)))
-  else dropDependents(draft, dependents, statement, `index ${index.name}`)
+  dropDependents(draft, dependents, statement, `index ${index.name}`)
   // DuckDB keeps enforcing a dropped index until the commit.
-  if (index.isUnique && !draft.hasEngineRules) draft.rebuild(table)
+  if (index.isUnique) draft.rebuild(table)
   else draft.change(table, ...(isBuilt(index) ? [`DROP INDEX ${qualified(name)}`] : []))
 }

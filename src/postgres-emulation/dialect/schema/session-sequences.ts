@@ -1,9 +1,9 @@
 /**
  * Gives `currval` and `lastval` the session's own values. DuckDB has one value for all clients, so
  * the session reads its numbers from its results, and adds RETURNING to an INSERT for that. Where
- * no result shows them, DuckDB answers, unless another session is known to have drawn since.
+ * no result shows them, both are refused.
  */
-import { type Cache, createCache } from '../../../base/core/cache.ts'
+import { createCache } from '../../../base/core/cache.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
 import { drawnMark } from '../../../sql/drawn-ids.ts'
@@ -15,25 +15,10 @@ import { StatementText } from '../syntax/statement-text.ts'
 import { unsupported } from './draft.ts'
 import { watchLastRow, withoutLastColumns } from './drawn-values.ts'
 import { ANY_SEQUENCE, type Draw, sequenceKey, stringArgument } from './sequence-draws.ts'
-import { sequenceText } from './table-sql.ts'
-import type { Difference } from '../typed/context.ts'
 
 const SEQUENCES_MAX = 4_096
 const CALLS_CURRVAL = /\bcurrval"?\s*\(/i
 const HINT = 'Use INSERT … RETURNING.'
-const SHARED_VALUE: Difference = {
-  kind: 'remark',
-  message: "this value of a sequence is DuckDB's latest, which may be another client's",
-  hint: HINT,
-}
-
-/** The latest draws from one sequence through this node. */
-export interface LastDraws {
-  readonly session: symbol
-  readonly order: number
-  /** The latest draw of any other session than `session`. */
-  readonly otherOrder: number
-}
 
 interface OwnDraw {
   readonly order: number
@@ -41,23 +26,14 @@ interface OwnDraw {
   value: bigint | null
 }
 
-/** Numbers the draws of all sessions. */
-let lastOrder = 0
-
 export class SessionSequences {
-  readonly #session = Symbol('session')
-  readonly #shared: Cache<LastDraws>
-  readonly #database: string
+  /** Numbers the session's draws. */
+  #order = 0
   readonly #own = createCache<OwnDraw>(SEQUENCES_MAX)
   /** The order of the latest statement that may have drawn from any sequence. */
   #anyOrder = 0
   /** The sequence of `lastval`; null if it is unknown, and undefined if there is none. */
   #last: string | null | undefined
-
-  constructor(shared: Cache<LastDraws>, database: string) {
-    this.#shared = shared
-    this.#database = database
-  }
 
   discard(): void {
     this.#own.clear()
@@ -71,17 +47,10 @@ export class SessionSequences {
    * @throws SessionError
    */
   answer(plan: StatementPlan, values: readonly QueryValue[] | null): StatementPlan {
-    const answered = !/currval|lastval/i.test(plan.sql)
-      ? plan
-      : isStored(plan)
-        ? {
-            ...plan,
-            warnings: [
-              ...(plan.warnings ?? []),
-              ...(CALLS_CURRVAL.test(plan.sql) ? [SHARED_VALUE] : []),
-            ],
-          }
-        : this.#withValues(plan, values)
+    const mayAsk = /currval|lastval/i.test(plan.sql)
+    if (mayAsk && isStored(plan) && CALLS_CURRVAL.test(plan.sql))
+      throw unsupported('currval() in a definition', 'Pass the value in each statement.')
+    const answered = mayAsk && !isStored(plan) ? this.#withValues(plan, values) : plan
     if (values !== null) for (const draw of plan.draws?.list ?? []) this.#record(draw)
     return answered
   }
@@ -102,8 +71,6 @@ export class SessionSequences {
     const mark =
       added.length === 1 ? drawnMark({ column: String(column), sequence: String(sequence) }) : ''
     const response = await send({ ...plan, sql: plan.sql + ending + mark })
-    // Other sessions may have begun to draw while this statement waited.
-    for (const { sequence } of list) if (sequence !== null) this.#announce(sequence)
     // A query writes if a view or a macro in it calls a sequence.
     if (list.length === 0 && response.isWrite === true && isHiddenCall(plan.sql))
       this.#record(ANY_SEQUENCE)
@@ -120,31 +87,13 @@ export class SessionSequences {
 
   #record({ sequence, kind }: Draw): void {
     if (kind === 'nextval') this.#last = sequence
-    if (sequence === null) this.#anyOrder = ++lastOrder
-    else {
-      this.#announce(sequence)
-      if (kind !== 'restart') this.#own.set(sequence, { order: lastOrder, value: null })
-    }
-  }
-
-  #announce(sequence: string): void {
-    const draws = {
-      session: this.#session,
-      order: ++lastOrder,
-      otherOrder: this.#otherOrder(sequence),
-    }
-    this.#shared.set(`${this.#database}\0${sequence}`, draws)
-  }
-
-  #otherOrder(sequence: string): number {
-    const last = this.#shared.get(`${this.#database}\0${sequence}`)
-    return (last?.session === this.#session ? last.otherOrder : last?.order) ?? 0
+    if (sequence === null) this.#anyOrder = ++this.#order
+    else if (kind !== 'restart') this.#own.set(sequence, { order: ++this.#order, value: null })
   }
 
   #withValues(plan: StatementPlan, values: readonly QueryValue[] | null): StatementPlan {
     const text = new StatementText(plan.sql)
     const drawn = (plan.draws?.list ?? []).filter(({ kind }) => kind === 'nextval')
-    const warnings = new Set(plan.warnings)
     text.tokens.forEach(({ kind, text: name }, at) => {
       const isCall = kind === 'word' && text.text(at + 1) === '(' && text.text(at - 1) !== '.'
       if (!isCall || (name !== 'currval' && name !== 'lastval')) return
@@ -153,19 +102,18 @@ export class SessionSequences {
       const written = stringArgument(text, at)
       const sequence =
         name === 'lastval' ? this.#lastSequence(drawn) : written && sequenceKey(written)
-      // The statement's own draw comes first.
       const drawsToo = drawn.some(
         (draw) =>
           draw.sequence === sequence || (draw.sequence === null && /nextval/i.test(plan.sql)),
       )
-      const value = sequence === null || drawsToo ? null : this.#valueOf(sequence)
-      if (value !== null) return replace(`CAST('${value}' AS BIGINT)`)
-      warnings.add(SHARED_VALUE)
-      const [own = '', schema = 'main'] = String(sequence).split('.').toReversed()
-      if (name === 'lastval') replace(`currval(${sequenceText(schema, own)})`)
+      if (sequence === null || drawsToo)
+        throw unsupported(
+          'currval() of a computed name, or of a sequence that its statement uses,',
+          HINT,
+        )
+      replace(`CAST('${this.#valueOf(sequence)}' AS BIGINT)`)
     })
-    const changed = text.isChanged ? { sql: text.toString(), originOf: (): number => 0 } : {}
-    return { ...plan, ...changed, warnings: [...warnings] }
+    return text.isChanged ? { ...plan, sql: text.toString(), originOf: () => 0 } : plan
   }
 
   /** @throws SessionError */
@@ -176,8 +124,8 @@ export class SessionSequences {
     throw new SessionError('55000', 'lastval is not yet defined in this session')
   }
 
-  /** Returns null if only DuckDB knows the value. @throws SessionError */
-  #valueOf(sequence: string): bigint | null {
+  /** @throws SessionError */
+  #valueOf(sequence: string): bigint {
     const { order = this.#anyOrder, value = null } = this.#own.get(sequence) ?? {}
     if (order === 0)
       throw new SessionError(
@@ -185,11 +133,7 @@ export class SessionSequences {
         `currval of sequence "${sequence}" is not yet defined in this session`,
       )
     if (value !== null && order > this.#anyOrder) return value
-    if (this.#otherOrder(sequence) < order) return null
-    throw unsupported(
-      `currval after this kind of statement, once another session has used "${sequence}",`,
-      HINT,
-    )
+    throw unsupported(`currval of "${sequence}" after this kind of statement`, HINT)
   }
 }
 

@@ -13,6 +13,7 @@ import {
   type Table,
   type TableName,
   type TableRecord,
+  tooLong,
 } from '../../../sql/schema/table.ts'
 
 export function createTable(table: Table): string {
@@ -38,9 +39,9 @@ export function typeChecks(column: Column): string[] {
   const { size = 0 } = declared
   const value = sqlIdentifier(name)
   const isText = declared.name === 'bpchar'
-  // PostgreSQL ignores the spaces at the end of a char(n) when it compares.
+  // The port pads and rounds most values, but other clients do not.
   const violation = isText
-    ? `length(rtrim(${value}, ' ')) < ${size}`
+    ? `length(${value}) < ${size}`
     : `microsecond(${value}) % ${10 ** (6 - size)} <> 0`
   const type = `${isText ? 'char' : declared.name}(${size})`
   const message = `padding or rounding a value for type ${type} is not supported by DuckDB`
@@ -49,11 +50,15 @@ export function typeChecks(column: Column): string[] {
 
 /** Returns the check for the length of `varchar(n)`, which DuckDB itself ignores. */
 function lengthCheck({ name, declared, isGenerated }: Column): string[] {
-  if (declared?.size === undefined || declared.isArray || isGenerated) return []
+  if (declared?.size === undefined || isGenerated) return []
   if (declared.name !== 'varchar' && declared.name !== 'bpchar') return []
-  const type = declared.name === 'varchar' ? 'character varying' : 'character'
-  const message = `value too long for type ${type}(${declared.size})`
-  return [failingCheck(`length(${sqlIdentifier(name)}) > ${declared.size}`, message)]
+  const [value, size] = [sqlIdentifier(name), declared.size]
+  // A check takes no lambda. No text of PostgreSQL has a NUL, and RE2 counts up to 1,000.
+  const item = String.raw`[^\x00]{1000}`.repeat(size / 1000) + String.raw`[^\x00]{${size % 1000}}`
+  const violation = declared.isArray
+    ? String.raw`regexp_matches(array_to_string(${value}, chr(0)), '${item}[^\x00]')`
+    : `length(${value}) > ${size}`
+  return [failingCheck(violation, tooLong(declared.name, size))]
 }
 
 function failingCheck(violation: string, message: string): string {
@@ -150,9 +155,8 @@ function isDerived(table: Table, { name, kind, columns, isUnnamed }: Constraint)
 export function firstRecord(
   table: TableName,
   quoted: readonly string[],
-  quotients: readonly string[],
+  columns: TableRecord['columns'],
 ): string {
-  const columns = quotients.map((name) => ({ name, isQuotient: true }))
   const postgres: TableRecord = { comment: null, columns, constraints: [], indexes: [], quoted }
   return commentOn(`TABLE ${qualified(table)}`, JSON.stringify({ postgres }))
 }

@@ -139,7 +139,8 @@ function reconciled(
     if (size === undefined) continue
     const type = varying ? { name: 'varchar' } : { name: 'bpchar', isExact: true as const }
     // The first note of a column counts, so this one serves only a renamed column.
-    notes.push({ name: names[0] ?? '', declared: { ...type, size: Number(size), isArray: false } })
+    const isArray = types.get(names[0])?.endsWith(']') === true
+    notes.push({ name: names[0] ?? '', declared: { ...type, size: Number(size), isArray } })
   }
   const current = record.constraints.flatMap((each) => {
     if (each.kind !== 'c' || each.columns.every((name) => types.has(name))) return each

@@ -13,11 +13,10 @@ import {
   renameTable,
 } from './alter-table.ts'
 import { addColumn, addConstraint } from './definitions.ts'
-import { Draft, type Step, unsupported } from './draft.ts'
+import { checkCase, Draft, type Step, unsupported } from './draft.ts'
 import { alterEnum, checkUnused, renameEnum } from './enums.ts'
 import type { SessionValues } from './expressions.ts'
 import { addIndex, dropIndex, findIndex } from './indexes.ts'
-import { needsPostgresRules } from './rules.ts'
 import {
   alterSequence,
   columnOf,
@@ -28,11 +27,10 @@ import {
   replaceSequence,
 } from './sequences.ts'
 import { unusedLeft } from './left-sequences.ts'
-import { findToken, startOf } from './source.ts'
+import { findToken } from './source.ts'
 import {
   commentOn,
   isSameName,
-  isSameTable,
   qualified,
   type Table,
   type TableName,
@@ -110,10 +108,6 @@ const TRANSLATORS: Readonly<Record<string, (translation: Translation) => void>> 
     if (!EXTENSIONS.has(extname))
       throw unsupported(`the extension ${String(extname)}`, 'Use a PostgreSQL server for it.')
   },
-  LockStmt: ({ draft, fields }) => {
-    for (const each of listOf(fields['relations'])) draft.get(draft.nameOf(unwrap(each)[1]))
-    draft.warnings.push('LOCK TABLE locks nothing: DuckDB lets other transactions go on')
-  },
 }
 
 /** Statements that have no counterpart in DuckDB, with what they are about. */
@@ -149,10 +143,10 @@ export function translate(
   objects: EngineObjects,
   hasUpdated: boolean,
 ): SchemaChange {
-  const draft = new Draft(objects, needsPostgresRules(statement.fields, statement.text))
+  const draft = new Draft(objects)
   try {
     for (const name of optionalNames(draft, statement.fields))
-      draft.checkCase(name.name, draft.holderOf(name))
+      checkCase(name.name, draft.holderOf(name))
     TRANSLATORS[statement.kind]?.({ ...statement, draft, hasUpdated })
   } catch (error) {
     if (draft.missing.size === 0) throw error
@@ -202,19 +196,15 @@ function runUnchanged({ draft, text }: Translation): void {
 
 function createTable({ draft, fields, text, session }: Translation): void {
   const name = draft.nameOf(fields['relation'])
-  const isView = draft.objects.views.some((view) => isSameTable(nameOf(view, 'view_name'), name))
-  // DuckDB lets a table have the name of an index or a sequence.
-  if (!draft.hasEngineRules || isView || draft.find(name) !== undefined) {
-    if (fields['if_not_exists'] === true && draft.isTaken(name)) return
-    draft.checkFree(name)
-  }
+  if (fields['if_not_exists'] === true && draft.isTaken(name)) return
+  draft.checkFree(name)
   const elements = listOf(fields['tableElts']).map(unwrap)
   const isDerived = ['inhRelations', 'partspec', 'ofTypename'].some((field) => field in fields)
   if (isDerived || elements.some(([kind]) => kind === 'TableLikeClause'))
     throw unsupported('PARTITION, INHERITS, OF or LIKE', 'Create a table with its own columns.')
   const table: Table = {
     schema: name.schema,
-    name: draft.spell(name.name, text, startOf(text, fields['relation'] as Fields)),
+    name: name.name,
     columns: [],
     constraints: [],
     indexes: [],
@@ -316,24 +306,19 @@ function dropSequence({ draft, fields }: Translation, name: TableName): void {
 function rename(translation: Translation): void {
   const { draft, fields, text } = translation
   const from = String(fields['subname'])
-  const [folded, last] = [String(fields['newname']), findToken(text, 0, 'to') + 1]
-  const to = draft.spell(folded, text, last)
-  text.replace(last, last, sqlIdentifier(folded))
+  const [to, last] = [String(fields['newname']), findToken(text, 0, 'to') + 1]
+  text.replace(last, last, sqlIdentifier(to))
   const { renameType: kind, relation } = fields
   if (kind === 'OBJECT_TYPE')
-    return renameEnum(
-      draft,
-      draft.dottedName(namesOf(unwrap(fields['object'])[1]['items'])),
-      folded,
-    )
+    return renameEnum(draft, draft.dottedName(namesOf(unwrap(fields['object'])[1]['items'])), to)
   if (relation === undefined) throw unsupported('renaming a schema', 'Create another schema.')
   const name = draft.nameOf(relation)
   if (fields['missing_ok'] === true && !draft.isTaken(name)) return
   const holder = draft.find(name) ?? findIndex(draft, name)?.[0]
-  holder?.quoted.push(folded)
+  holder?.quoted.push(to)
   if (kind === 'OBJECT_COLUMN')
     return renameColumn(draft, draft.get(name), columnOf(draft.get(name), from), to)
-  if (kind === 'OBJECT_TABCONSTRAINT') return renameConstraint(draft, draft.get(name), from, folded)
+  if (kind === 'OBJECT_TABCONSTRAINT') return renameConstraint(draft, draft.get(name), from, to)
   const table = draft.find(name)
   if (table !== undefined) return renameTable(draft, draft.need(table), to)
   draft.checkFree({ schema: name.schema, name: to })
@@ -347,9 +332,9 @@ function rename(translation: Translation): void {
   if (indexed !== undefined) {
     indexed[1].name = to
     draft.rebuild(indexed[0])
-  } else if (keyed !== undefined) renameConstraint(draft, keyed, name.name, folded)
+  } else if (keyed !== undefined) renameConstraint(draft, keyed, name.name, to)
   else if (owner?.[1].sequence !== undefined)
-    replaceSequence(draft, ...owner, { ...owner[1].sequence, name: folded })
+    replaceSequence(draft, ...owner, { ...owner[1].sequence, name: to })
   else runUnchanged(translation)
 }
 

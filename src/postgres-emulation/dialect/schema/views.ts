@@ -139,7 +139,7 @@ export function checkLabel(draft: Draft, table: TableName, constant: string): vo
 export function checkRename(draft: Draft, relation: TableName): void {
   const [view] = usersOf(draft, relation)
   if (view === undefined) return
-  if (!draft.hasEngineRules) draft.vacated.push({ schema: relation.schema, name: relation.name })
+  draft.vacated.push({ schema: relation.schema, name: relation.name })
   draft.warnings.push(`view "${view.name}" does not follow: it still reads "${relation.name}"`)
 }
 
@@ -157,13 +157,11 @@ export function checkVacated(draft: Draft, vacated: TableName): void {
 }
 
 /**
- * Drops the views that use dropped tables or views, if the statement says CASCADE. Under DuckDB's
- * rules, they stay otherwise.
- * @throws SessionError
+ * Drops the views that use dropped tables or views, if the statement says CASCADE.
+ * @throws SessionError otherwise
  */
 export function dropViewsOn(draft: Draft, dropped: readonly TableName[], statement: Fields): void {
   const isCascade = statement['behavior'] === 'DROP_CASCADE'
-  if (!isCascade && draft.hasEngineRules) return
   const gone = [...dropped]
   for (const relation of gone)
     for (const view of usersOf(draft, relation)) {

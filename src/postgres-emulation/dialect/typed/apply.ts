@@ -1,9 +1,11 @@
 /** Applies a function or an operator to values. */
 import { unsupported } from '../schema/draft.ts'
+import { DIALECT_HINT } from '../two-meanings.ts'
 import { convert, settle, unify } from './casts.ts'
 import { type Context, NotPostgres } from './context.ts'
 import { type Call, SAME } from './functions/rule.ts'
 import { RULES } from './functions/rules.ts'
+import { isPadded } from './lengths.ts'
 import { chooseOverload, parameterAt, ROUTINES, type Signature } from './overloads.ts'
 import { fill, nameSql } from './sql-text.ts'
 import { apartFromTwins } from './twin-intervals.ts'
@@ -37,11 +39,11 @@ const NO_CLAUSES: Clauses = {
   write: (name, args) => `${nameSql(name)}(${args.join(', ')})`,
 }
 
-/** DuckDB's function of the same name has another kind of result. */
-const UNRELATED =
-  /^(?:regexp_matches|json_each|json_object|like_escape|encode|decode|format|pg_typeof)$/
 /** These functions compare the items of arrays. */
 const COMPARES_ITEMS = /^(?:@>|<@|&&|array_position)$/
+
+/** These see the padding of a `char(n)` that is their first argument. */
+const SEES_PADDING = /^(?:!?~~?\*?|octet_length|min|max)$/
 
 /** @throws NotPostgres if PostgreSQL has no such function for these types, SessionError */
 export function apply(
@@ -116,18 +118,17 @@ function sameSql({ name, args, aggregate }: Call): string {
   return `(${operands.toSpliced(-1, 0, name).join(' ')})`
 }
 
-/** Leaves a call to DuckDB, with a warning. An operator may mean something else there. */
+/** Records that a call has no translation. The rest of the statement may still be DuckDB's SQL. */
 function unchecked(call: Call): Value {
   const { name, args, result, context } = call
   const types = args.map(({ type }) => type.declared ?? type.name.replace(/^_(.*)/, '$1[]'))
-  const hint = 'See the functions in the guide "PostgreSQL\'s SQL on DuckDB".'
+  const hint = `docs/DIALECT.md lists what is translated. ${DIALECT_HINT}`
   if (!/^\w/.test(name) && types.some((type) => type.startsWith('json')))
     throw unsupported(`the operator ${name} for ${types.join(' and ')}`, hint)
-  const meaning = UNRELATED.test(name) ? 'means something else' : 'may give other results'
-  const report = UNRELATED.test(name) ? context.differs : context.mayDiffer
-  report(`${name}(${types.join(', ')}) ${meaning} in DuckDB`, hint)
-  const sql = sameSql({ ...call, name: name === 'extract' ? 'date_part' : name })
-  return { sql, type: UNRELATED.test(name) ? { name: 'foreign' } : result }
+  const hasRule = ROUTINES.get(name)?.some((each) => RULES.has(each)) === true
+  const what = `the ${/^\w/.test(name) ? 'function' : 'operator'} ${name}(${types.join(', ')})`
+  context.differs(`${what} is not translated${hasRule ? ' for these arguments' : ''}`, hint)
+  return { sql: 'NULL', type: result }
 }
 
 /** Converts the arguments for a signature, and resolves its placeholders such as `anyarray`. */
@@ -143,6 +144,7 @@ function instantiate(
   const hasList = wanted.some(isList)
   const args = given.map((value, at) => {
     const name = wanted[at] ?? ''
+    if (at === 0 && isPadded(value) && SEES_PADDING.test(signature.name)) return value
     if (!name.startsWith('any'))
       return convert(
         /^m(?:in|ax)$/.test(signature.name) ? value : computable(value),

@@ -3,12 +3,19 @@ import { unsupported } from '../schema/draft.ts'
 import { writtenSequence } from '../schema/table-sql.ts'
 import { settingSql, uncast } from '../setting-value.ts'
 import { SEQUENCE_FUNCTIONS } from '../spellings.ts'
-import { constantText, type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
+import {
+  constantText,
+  type Fields,
+  lastName,
+  listOf,
+  namesOf,
+  unwrap,
+} from '../syntax/syntax-tree.ts'
 import { type Applied, apply, type Clauses } from './apply.ts'
 import { convert, expectSortable } from './casts.ts'
 import { type Context, expectOnly, NotPostgres, type Scope, valueOf } from './context.ts'
 import { asOperation, OPERATOR_FUNCTIONS } from './operator-functions.ts'
-import { keyOf, orderSql, windowSql } from './ordering.ts'
+import { groupKey, keyOf, orderSql, windowSql } from './ordering.ts'
 import { ROUTINES } from './overloads.ts'
 import { isVolatile, listSql, nameSql } from './sql-text.ts'
 import { BOOL, castAs, INT4, INT8, isOffered, type SqlType, TEXT, type Value } from './types.ts'
@@ -50,7 +57,13 @@ export function callOf(fields: Fields, scope: Scope): Applied {
     ...nodes.map((node) => valueOf(node, scope)),
     ...grouped.map((item) => keyOf(unwrap(item)[1]['node'], scope)),
   ]
-  if (fields['agg_distinct'] === true)
+  if (fields['agg_distinct'] === true && name === 'count')
+    return apply(name, args.map(groupKey), scope.context, clausesOf(fields, scope))
+  // Documents that the statement builds alike have one text.
+  if (
+    fields['agg_distinct'] === true &&
+    !/^jsonb?_build/.test(lastName(unwrap(nodes[0])[1]['funcname']))
+  )
     for (const each of args) expectSortable(each, scope.context, 'groups')
   return apply(name, args, scope.context, clausesOf(fields, scope))
 }
@@ -88,6 +101,7 @@ function clausesOf(fields: Fields, scope: Scope): Clauses {
     if (fields['agg_within_group'] === true) {
       const count = listOf(fields['args']).length
       const sorted = orderSql(order, (_, at) => args[count + at] ?? '')
+      if (name === 'list') return `list(${args[count]}${sorted})${ending}`
       return `${start}${args.slice(0, count).join(', ')}) WITHIN GROUP (${sorted.trim()})${ending}`
     }
     const values = args.map(guarded)

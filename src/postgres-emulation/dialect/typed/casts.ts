@@ -1,9 +1,10 @@
 /** Converts values between types: for an operator, by a cast, and into a column. */
 import { UNBOUNDED_NUMERIC } from '../../encoding/literals.ts'
-import { checkWhole, readAs, untypedText } from './constants.ts'
-import { type Context, NotPostgres } from './context.ts'
+import { checkForeign, checkWhole, readAs, untypedText } from './constants.ts'
+import { type Context, type Difference, NotPostgres } from './context.ts'
+import { checked, fitted, unpadded } from './lengths.ts'
 import { fromFloat, roundable, typeOfNumber, widest } from './numerics.ts'
-import { fill, hasParameter, listSql, mayRepeat } from './sql-text.ts'
+import { fill, hasParameter, listSql, refusalSql } from './sql-text.ts'
 import { eachItem, fromText, textOf } from './text-forms.ts'
 import {
   arrayOf,
@@ -40,7 +41,8 @@ function isStandIn(type: SqlType): boolean {
 }
 
 /** Converts a value to the type that has this name. It ignores the size of `to`. */
-export function convert(value: Value, to: SqlType, context: Context): Value {
+export function convert(given: Value, to: SqlType, context: Context): Value {
+  const value = to.declared === 'bpchar' ? given : unpadded(given)
   const { sql, type: from } = value
   if (from.name === 'unknown') return readAs(value, to, context)
   if (from.name === to.name)
@@ -53,7 +55,9 @@ export function convert(value: Value, to: SqlType, context: Context): Value {
   if (from.name === 'text' || `${from.name}>${to.name}` === 'json>jsonb') {
     if (value.constant && !hasParameter(sql))
       return readAs(untypedText(value.constant.text), to, context)
-    return fromText(value, type, context)
+    if (to.name !== 'foreign' || value.constant === undefined) return fromText(value, type, context)
+    if (value.constant !== null) checkForeign(value.constant.text, to, context)
+    return castAs(sql, type)
   }
   return convertScalar(computable(value), type, context)
 }
@@ -86,7 +90,7 @@ function convertScalar(value: Value, to: SqlType, context: Context): Value {
   if (cast === 'time>interval') return { sql: `to_microseconds(epoch_us(${sql}))`, type: to }
   if (!OTHERWISE.test(cast)) throw new NotPostgres(cast)
   const [source, target] = [from, to].map(({ declared, name }) => declared ?? name)
-  context.mayDiffer(`DuckDB casts ${source} to ${target} by its own rules`)
+  context.differs(`DuckDB casts ${source} to ${target} by its own rules`)
   return castAs(sql, to)
 }
 
@@ -118,24 +122,28 @@ export function cast(value: Value, to: SqlType, context: Context): Value {
       : castAs(exact.sql, to)
   }
   if (name === 'text') {
-    const last = Array.from(constant?.text ?? '')[size - 1] ?? ' '
-    if (declared === 'bpchar' && constant !== null && last === ' ')
-      context.mayDiffer('DuckDB does not pad a char(n) with spaces', 'Cast it to varchar(n).')
     return {
-      sql: `left(${sql}, ${size})`,
+      sql: declared === 'bpchar' ? `rpad(${sql}, ${size}, ' ')` : `left(${sql}, ${size})`,
       type: { name, declared, hasAsciiCase: value.type.hasAsciiCase },
     }
   }
   if (name.startsWith('timestamp')) return roundTime(computable(converted), size)
+  if (/^(?:time|interval)$/.test(name) && size >= 0) return roundSeconds(converted, size)
   const bits = { int4: 32, int8: 64 }[value.type.name] ?? constant?.text.replace(/^b/, '').length
   if (name === 'bit' && bits !== size)
     context.differs('DuckDB ignores the size of the type bit', 'Leave it out.')
   if (name !== 'bit' && size < 6)
-    context.mayDiffer(
-      `DuckDB ignores the size or the fields of the type ${name}`,
-      'Leave them out.',
-    )
+    context.differs(`DuckDB ignores the size or the fields of the type ${name}`, 'Leave them out.')
   return converted
+}
+
+function roundSeconds({ sql, type }: Value, precision: number): Value {
+  if (precision >= 6) return { sql, type }
+  const micros = "CAST(date_part('microsecond', $1) AS DECIMAL(10,0))"
+  const sum = `($1 + to_microseconds(CAST(round(${micros}, ${precision - 6}) - ${micros} AS BIGINT)))`
+  const isLast = `epoch_us($1) >= ${86_400_000_000 - 10 ** (6 - precision) / 2}`
+  const template = type.name === 'time' ? `if(${isLast}, TIME '24:00:00', ${sum})` : sum
+  return { sql: fill(template, sql), type: { name: type.name } }
 }
 
 /** Rounds half away from the year 2000, from which PostgreSQL counts. */
@@ -169,35 +177,26 @@ export function assign(value: Value, column: SqlType, context: Context): Value {
   const isForEngine =
     value.type.engine === engine || (engine.endsWith('_NS') && value.type.name === 'text')
   if (isForEngine && column.size === undefined) return value
-  if (name === 'text' && column.checkedLength !== undefined && !context.isStored)
-    return withoutSurplusSpaces(convert(value, column, context), column.checkedLength)
+  const { checkedLength: length, declared } = column
+  if (name === 'text' && length !== undefined && !context.isStored) {
+    const text = fitted(convert(value, column, context), declared, length)
+    return column.lacksCheck === true ? checked(text, declared, length) : text
+  }
   if (engineTypeOf(itemOf(column)) !== UNBOUNDED_NUMERIC || digits === undefined)
     return cast(
       value,
       {
         ...column,
-        size: (name.startsWith('timestamp') ? column.size : undefined) ?? TIME_PRECISIONS[engine],
+        size:
+          (/^time(?:stamp(?:tz)?)?$/.test(name) ? column.size : undefined) ??
+          TIME_PRECISIONS[engine],
       },
       context,
     )
   const number = convert(value, column, context)
   if (isArray(column)) return mapItems(number, (item) => assign(item, itemOf(column), context))
-  if (mayLosePlaces(number, digits.scale)) reportRounding(context)
+  if (mayLosePlaces(number, digits.scale)) context.warns(ROUNDED)
   return castAs(roundable(number, digits.scale).sql, column)
-}
-
-/** PostgreSQL cuts a text that is too long for its column, if only spaces are lost. */
-export function withoutSurplusSpaces(value: Value, length: number): Value {
-  const { sql, type, constant } = value
-  if (constant === null || constant?.text.endsWith(' ') === false) return value
-  if ((type.checkedLength ?? Infinity) <= length) return value
-  // A pattern is slower, but computes the text only once. RE2 counts up to 1,000.
-  if (!mayRepeat(sql) || /SELECT |unnest\(/.test(sql))
-    return length > 1_000
-      ? value
-      : { sql: String.raw`regexp_replace(${sql}, '(?s)^(.{${length}}) +$', '\1')`, type }
-  const template = `CASE WHEN suffix($1, ' ') THEN left($1, greatest(${length}, length(rtrim($1, ' ')))) ELSE $1 END`
-  return { sql: fill(template, sql), type }
 }
 
 /** Whether rounding to this scale may change the first 15 digits of a number. */
@@ -208,11 +207,10 @@ function mayLosePlaces({ type, constant, exactTo }: Value, scale: number): boole
   return Number(number.toFixed(scale)).toPrecision(15) !== number.toPrecision(15)
 }
 
-function reportRounding({ rounds }: Context): void {
-  rounds(
-    `a numeric without a precision is rounded to ${UNBOUNDED.digits?.scale} decimal places`,
-    'Use numeric(precision, scale) or float8 for more.',
-  )
+const ROUNDED: Difference = {
+  message: `a numeric without a precision is rounded to ${UNBOUNDED.digits?.scale} decimal places`,
+  hint: 'Use numeric(precision, scale) or float8 for more.',
+  isOnce: true,
 }
 
 /** Returns the type that PostgreSQL gives the branches of CASE or UNION. @throws NotPostgres */
@@ -279,18 +277,27 @@ export function expectSortable(
 ): void {
   const { name, declared } = itemOf(type)
   if (name === 'record') for (const item of items ?? []) expectSortable(item, context, use)
-  if (name === 'foreign' || name.startsWith('json'))
-    context[use === 'sorts' ? 'differs' : 'mayDiffer'](
+  // An address has only one text, and PostgreSQL does not group `json` at all.
+  if (name === 'jsonb' || (use === 'sorts' && /^(?:foreign|json)$/.test(name)))
+    context.differs(
       `DuckDB ${use} values of the type ${declared ?? name} by their text`,
-      'Cast them to the type whose order you mean.',
+      'Use ->> or a cast to get the type that you mean, or UNION ALL.',
     )
 }
 
 /** Converts a value that leaves the statement, to the client or into a new table. */
 export function output(value: Value, context: Context): Value {
-  if (value.exactTo !== undefined) reportRounding(context)
-  if (itemOf(value.type).name === 'record' || isNestedList(value.type))
-    context.mayDiffer('DuckDB returns a row, and an array of arrays, as JSON', 'Use to_json().')
+  const { sql, type, exactTo } = value
+  if (itemOf(type).name === 'record' || (isNestedList(type) && /^(?:CAST\()*\[/.test(sql)))
+    context.differs('DuckDB returns a row, and an array of arrays, as JSON', 'Use to_json().')
+  if (exactTo !== undefined) {
+    const scale = type.digits?.scale ?? 0
+    const refusal = refusalSql(
+      `a text with over ${scale} decimal places as a numeric without a scale`,
+    )
+    const isCut = `${exactTo(scale).sql} <> ${sql}`
+    return output({ sql: `CASE WHEN ${isCut} THEN ${refusal} ELSE ${sql} END`, type }, context)
+  }
   const { name, digits, hasOtherText } = value.type
   // A result of this type is sent without the zeros at its end.
   const isPadded =

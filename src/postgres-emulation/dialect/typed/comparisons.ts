@@ -5,6 +5,7 @@ import { commonType, convert, expectSortable, unify } from './casts.ts'
 import { flatItems, untypedText } from './constants.ts'
 import { type Context, NotPostgres } from './context.ts'
 import { jsonKey } from './functions/json.ts'
+import { fitted, isPadded } from './lengths.ts'
 import { digitsOf, floatSql, outermost, withoutError, widest } from './numerics.ts'
 import { bound, fill, isVolatile, listSql } from './sql-text.ts'
 import {
@@ -61,20 +62,30 @@ export function comparable(operator: string, values: readonly Value[], context: 
   if (isJson(common) && !isOrdering) return all({ name: 'jsonb' }).map(jsonKey)
   if (isOrdering || common.name === 'record' || isJson(itemOf(common)))
     for (const value of values) expectSortable(value, context, isOrdering ? 'sorts' : 'groups')
-  // PostgreSQL ignores trailing spaces when it compares char(n) values.
-  const isPadded = types.some(({ declared }) => declared === 'bpchar')
-  if (
-    isPadded &&
-    types.every(({ name, declared }) => name === 'unknown' || declared?.endsWith('char'))
-  )
-    return all().map((each) =>
-      each.type.declared === 'varchar' || each.constant?.text.endsWith(' ')
-        ? { ...each, sql: `rtrim(${each.sql}, ' ')` }
-        : each,
-    )
+  if (values.some(isPadded)) return asUnpadded(values, isOrdering, context)
   const isMixed = types.some(({ name }) => name !== 'unknown' && name !== 'float4')
   if (common.name === 'float4' && isMixed && values.length === 2) return all(FLOAT8)
   return unify(values, context)
+}
+
+/** PostgreSQL ignores the last spaces when it compares a `char(n)`, but not those of a `text`. */
+function asUnpadded(values: readonly Value[], isOrdering: boolean, context: Context): Value[] {
+  // A parameter is a text only because the port has described it so.
+  const isConstant = ({ type, constant }: Value): boolean =>
+    constant !== undefined && type.declared !== 'text' && /^(?:unknown|text)$/.test(type.name)
+  const isChar = values.every((each) => isConstant(each) || each.type.declared?.endsWith('char'))
+  const length = values.find(isPadded)?.type.checkedLength
+  const fits = (each: Value): boolean =>
+    isConstant(each) || (isPadded(each) && each.type.checkedLength === length)
+  // A bare column can use its index.
+  if (length !== undefined && !isOrdering && values.every(fits))
+    return values.map((each) =>
+      isConstant(each) ? fitted(convert(each, TEXT, context), 'bpchar', length) : each,
+    )
+  return values.map((each) => {
+    const text = convert(each, TEXT, context)
+    return isChar && !isPadded(each) ? { sql: `rtrim(${text.sql}, ' ')`, type: TEXT } : text
+  })
 }
 
 /** DuckDB compares an enum with a text by the alphabet. */
@@ -93,10 +104,11 @@ export function asLabels(values: readonly Value[], isOrdering: boolean, context:
     // The cast fails for a text that is no label, where DuckDB would only find it unequal.
     const isCast = isOrdering || (isStray && typed.type.refusesOtherLabels === true)
     if (isStray && !isCast)
-      context.warns(
-        'a text that is no label of the enum equals no value, and PostgreSQL would refuse it',
-        'Check the spelling of the label, or cast the column to text.',
-      )
+      context.warns({
+        message:
+          'a text that is no label of the enum equals no value, and PostgreSQL would refuse it',
+        hint: 'Check the spelling of the label, or cast the column to text.',
+      })
     return isCast ? { sql: `cast_to_type(${text.sql}, ${typed.sql})`, type: typed.type } : text
   })
 }
@@ -196,7 +208,8 @@ export function quantify(
   const isUntyped = given.type.name === 'unknown' || value.type.name === 'enum'
   const array = isUntyped ? convert(given, arrayOf(commonType([value.type])), context) : given
   if (!isArray(array.type)) throw new NotPostgres('ANY of no array')
-  const item = { sql: 'item_', type: itemOf(array.type) }
+  const declared = isUntyped && isPadded(value) ? 'bpchar' : array.type.declared
+  const item = { sql: 'item_', type: { ...itemOf(array.type), declared } }
   const left = value.type.name === 'unknown' ? convert(value, item.type, context) : value
   if (isMembership) {
     const [sought, each] = comparable('=', [left, item], context) as [Value, Value]

@@ -106,7 +106,7 @@ function read(value: Value, wanted: SqlType, context: Context): Value {
   if (wanted.engine?.endsWith('_NS') === true && /\.\d{7}/.test(constant ?? ''))
     return castAs(read(value, TEXT, context).sql, wanted)
   if (context.isStored && wanted.engine?.startsWith('ENUM') === true)
-    context.mayDiffer(
+    context.differs(
       'DuckDB would keep the present labels of this enum for good',
       'Cast the constant to its type.',
     )
@@ -175,13 +175,19 @@ function canonicalText(text: string, { name }: SqlType): string {
   return name === 'jsonb' ? jsonbText(text) : text
 }
 
-function checkForeign(text: string, { name, declared = '' }: SqlType, context: Context): void {
+const PRINTED_FORMS: Readonly<Record<string, RegExp>> = { xml: /^/, char: /^[ -~]?$/, oid: /^\d+$/ }
+
+/** Records a difference unless PostgreSQL would print the value as it is written. */
+export function checkForeign(
+  text: string,
+  { name, declared = '' }: SqlType,
+  context: Context,
+): void {
   const texts = name === '_foreign' ? flatItems(text) : [text]
-  if (
-    declared !== 'xml' &&
-    !texts.every((each) => each === null || isPrintedAddress(declared, each))
-  )
-    context[/^(?:char|citext|oid)$/.test(declared) ? 'mayDiffer' : 'differs'](
+  const isPrinted = (each: string | null): boolean =>
+    each === null || (PRINTED_FORMS[declared]?.test(each) ?? isPrintedAddress(declared, each))
+  if (!texts.every(isPrinted))
+    context.differs(
       `DuckDB keeps a value of the type ${declared} as the text that it gets`,
       'Write it as PostgreSQL prints it, or use text.',
     )

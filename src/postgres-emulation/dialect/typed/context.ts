@@ -1,4 +1,5 @@
 /** The state of one translation, and the names that an expression can see. */
+import type { TableRecord } from '../../../sql/schema/table.ts'
 import { unsupported } from '../schema/draft.ts'
 import type { Fields } from '../syntax/syntax-tree.ts'
 import type { Parameters } from './parameters.ts'
@@ -43,6 +44,8 @@ export interface Environment {
   readonly isOfTable?: boolean
   /** The length of the client's statement, which bounds that of its translation. */
   readonly characters?: number
+  /** When the statement has arrived, in Unix milliseconds. */
+  readonly receivedAtMs?: number
   /** SQL for session values such as `current_user`, keyed by function name. */
   readonly constants: ReadonlyMap<string, string>
   readonly setting: (name: string) => string | undefined
@@ -52,13 +55,8 @@ export interface Environment {
 export interface Difference {
   readonly message: string
   readonly hint: string
-  /**
-   * - `plain`: ordinary input gives another value. A read warns, and a change is refused.
-   * - `unusual`: only unusual input does. It warns once in a session.
-   * - `rounded`: a value loses decimal places. It warns once in a session.
-   * - `remark`: the client may expect another answer. It always warns.
-   */
-  readonly kind: 'plain' | 'unusual' | 'rounded' | 'remark'
+  /** A session is warned of it only once. */
+  readonly isOnce?: boolean
 }
 
 type Report = (message: string, hint?: string) => void
@@ -80,13 +78,12 @@ export interface Context extends Environment {
   readonly witnessed: Set<string>
   /** The aliases in FROM whose intervals a subquery reads: see outer-intervals.ts. */
   readonly correlated: Set<string>
-  /** The columns of a new table that hold quotients. */
-  readonly quotients: string[]
-  /** These record a difference of the kinds `plain`, `unusual`, `rounded` and `remark`. */
+  /** What DuckDB does not keep of the columns of a new table. */
+  readonly notes: Array<TableRecord['columns'][number]>
+  /** Refuses the statement, unless it turns out to be DuckDB's own SQL. */
   readonly differs: Report
-  readonly mayDiffer: Report
-  readonly rounds: Report
-  readonly warns: Report
+  /** Warns of an answer that is right, but that the client may not expect. */
+  readonly warns: (warning: Difference) => void
   /** Expressions and queries contain each other, so their modules call each other through these. */
   readonly expression: (node: unknown, scope: Scope) => Value
   readonly query: (node: unknown, scope: Scope) => Query

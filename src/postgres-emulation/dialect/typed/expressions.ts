@@ -1,4 +1,5 @@
 /** Translates an expression. A kind of node that is not listed here is refused. */
+import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { severalDimensions } from '../../encoding/input/input-errors.ts'
 import { CLOCK_KEYWORDS } from '../clock-keywords.ts'
 import { unsupported } from '../schema/draft.ts'
@@ -7,6 +8,7 @@ import { DIALECT_HINT, isNegative } from '../two-meanings.ts'
 import { apply } from './apply.ts'
 import { callOf, sessionValue } from './calls.ts'
 import { cast, convert, expectSortable, settle, unify } from './casts.ts'
+import { COLLATION_HINT } from './collations.ts'
 import { columnOf, getColumn, starOf } from './columns.ts'
 import { asLabels, condition, operate } from './comparisons.ts'
 import { constantOf, untypedText } from './constants.ts'
@@ -107,7 +109,7 @@ export function conditionOf(node: unknown, scope: Scope): string {
   if (lastName(unwrap(node)[1]['funcname']) === 'regexp_matches')
     throw new NotPostgres('regexp_matches')
   const value = valueOf(node, scope)
-  // Only a function with a warning has such a type.
+  // Only a function that is refused has such a type.
   return value.type.name === 'foreign' ? value.sql : convert(value, BOOL, scope.context).sql
 }
 
@@ -125,6 +127,8 @@ function parameterOf(fields: Fields, { context }: Scope): Value {
 function functionOf(fields: Fields, scope: Scope): Value {
   const { isSet, ...value } = callOf(fields, scope)
   if (isSet !== true) return value
+  if (value.items !== undefined)
+    throw unsupportedSyntax('rows with several columns outside of FROM')
   const sql = `unnest(${value.sql})`
   return /^(?:int4|numeric)$/.test(value.type.name)
     ? castAs(sql, value.type)
@@ -193,8 +197,12 @@ function oneOf(
       values.map((each) => round('round', convert(each, NUMERIC, context), places))
     return { ...value, roundedTo: (places) => oneOf(rounded(places), write, context) }
   }
-  if (value.type.name !== 'numeric' || values.every(({ exactTo }) => exactTo === undefined))
-    return value
+  if (value.type.name !== 'numeric') return value
+  if (values.every(({ exactTo }) => exactTo === undefined)) {
+    const texts = (): Value[] => values.map((each) => convert(each, TEXT, context))
+    const hasScales = value.type.hasOtherText === true && !/^(?:least|greatest)/.test(value.sql)
+    return hasScales ? { ...value, asText: () => oneOf(texts(), write, context) } : value
+  }
   const exact = (scale: number): Value[] => values.map((each) => each.exactTo?.(scale) ?? each)
   return { ...value, exactTo: (scale) => oneOf(exact(scale), write, context) }
 }
@@ -278,10 +286,11 @@ function partOf({ arg, indirection }: Fields, scope: Scope): Value {
       const position = (node: unknown, least: number): string => {
         const given = valueOf(node, scope)
         if (isNegative(given))
-          context.warns(
-            'a negative subscript lies before the array, as in PostgreSQL; DuckDB counts from the end',
-            DIALECT_HINT,
-          )
+          context.warns({
+            message:
+              'a negative subscript lies before the array, as in PostgreSQL; DuckDB counts from the end',
+            hint: DIALECT_HINT,
+          })
         const { sql, constant } = convert(given, INT4, context)
         return Number(constant?.text) >= 1
           ? sql
@@ -301,22 +310,21 @@ function asKey(value: Value): Value {
   return value.constant ? untypedText(value.constant.text) : value
 }
 
-/** Texts compare by their bytes, as in a PostgreSQL database with the collation C.UTF-8. */
 function collated({ arg, collname }: Fields, scope: Scope): Value {
   const name = lastName(collname)
   const value = valueOf(arg, scope)
   const hasAsciiCase = /^(?:C|POSIX|ucs_basic)$/.test(name)
   // A column of DuckDB may have a collation of its own.
   const isKept =
-    /^(?:nocase|noaccent|nfc)$/.test(name) ||
+    /^(?:nocase|noaccent|nfc|[a-z]{2}(?:_[a-z]{2})?)$/.test(name) ||
     (name === 'C' && !scope.context.isStored && value.type.name === 'text')
   if (isKept)
     return {
-      sql: `(${convert(value, TEXT, scope.context).sql} COLLATE ${name})`,
+      sql: `(${convert(value, TEXT, scope.context).sql} COLLATE ${name === 'C' ? name : sqlIdentifier(name)})`,
       type: { ...TEXT, hasAsciiCase },
     }
   if (!/^(?:C|C\.utf8|POSIX|default|ucs_basic)$/.test(name))
-    scope.context.mayDiffer(`the collation "${name}" is ignored: texts compare by their bytes`)
+    scope.context.differs(`DuckDB lacks the collation "${name}"`, COLLATION_HINT)
   return { ...value, type: { ...value.type, hasAsciiCase } }
 }
 

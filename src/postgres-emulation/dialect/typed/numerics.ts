@@ -45,8 +45,8 @@ export function fitsUnbounded({ whole, scale }: Digits): boolean {
 }
 
 /** Whether a translation may use the operands of this number in its place. */
-export function hasOtherForms({ exactTo, fraction, float, roundedTo }: Value): boolean {
-  return (exactTo ?? fraction ?? float ?? roundedTo) !== undefined
+export function hasOtherForms({ exactTo, fraction, float, roundedTo, asText }: Value): boolean {
+  return (exactTo ?? fraction ?? float ?? roundedTo ?? asText) !== undefined
 }
 
 export function digitsOf({ name, digits }: SqlType): Digits | undefined {
@@ -138,6 +138,9 @@ function approximateSum(a: Value, operator: '+' | '-', b: Value): Value {
 }
 
 export function remainder(a: Value, b: Value): Value {
+  const [dividend, divisor] = a.fraction ?? []
+  if (dividend && divisor && mayRepeat(divisor.sql) && isSafeProduct(b, divisor))
+    return quotient(remainder(dividend, multiply(b, divisor)), divisor)
   const hasOtherText = a.type.hasOtherText === true || b.type.hasOtherText === true
   // A hash of 128 bits has one digit more than any DECIMAL.
   const isHash =

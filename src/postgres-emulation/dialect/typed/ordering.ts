@@ -2,12 +2,20 @@
 import { type Fields, lastName, listOf, unwrap } from '../syntax/syntax-tree.ts'
 import { convert, expectSortable, type KeyUse, settle } from './casts.ts'
 import { expectOnly, type Scope, unsupportedSyntax, valueOf } from './context.ts'
+import { jsonKey } from './functions/json.ts'
 import { nameSql } from './sql-text.ts'
+import { apartFromTwins } from './twin-intervals.ts'
 import { castAs, INT8, type Value } from './types.ts'
+
+/** Returns a value that is equal for two rows if PostgreSQL takes theirs for equal. */
+export function groupKey(value: Value): Value {
+  return value.type.name === 'jsonb' ? jsonKey(value) : value
+}
 
 /** Translates an expression by which rows are sorted or grouped. */
 export function keyOf(node: unknown, scope: Scope, use: KeyUse = 'sorts'): Value {
-  const value = settle(valueOf(node, scope), scope.context)
+  const given = settle(valueOf(node, scope), scope.context)
+  const value = use === 'groups' ? groupKey(given) : given
   expectSortable(value, scope.context, use)
   // DuckDB would take a number for the position of a column.
   return value.constant === undefined ? value : castAs(value.sql, value.type)
@@ -59,10 +67,10 @@ function frameSql(window: Fields, scope: Scope): string {
     const sortedBy = unwrap(listOf(window['orderClause'])[0])[1]['node']
     const type = sortedBy === undefined ? value.type : valueOf(sortedBy, scope).type
     if (/^(?:time|timetz|float.)$/.test(type.name))
-      scope.context.mayDiffer('DuckDB ends a RANGE at midnight, NaN and infinities otherwise')
+      scope.context.differs('DuckDB ends a RANGE at midnight, NaN and infinities otherwise')
     const wanted = /^(?:date|time)/.test(type.name) ? { name: 'interval' } : type
     const distance = value.type.name === 'unknown' ? convert(value, wanted, scope.context) : value
-    return `${distance.sql} ${words}`
+    return `${apartFromTwins(distance, { name: 'frame' }, scope.context, false).sql} ${words}`
   }
   const start = boundSql(window['startOffset'], wordsOf(options, STARTS))
   const end = boundSql(window['endOffset'], wordsOf(options >> 1, STARTS))

@@ -30,7 +30,7 @@ export function withOwnUnits(column: Field, from: Scope): Field {
     if (source.units !== undefined)
       return { ...column, sql: `CASE WHEN ${source.units} IS NULL THEN ${sql} ELSE ${sql} END` }
   }
-  from.context.mayDiffer(
+  from.context.differs(
     "in a subquery, DuckDB can take an outer row's interval of 1 month for another's 30 days",
     'Compute with the interval outside the subquery, or use a join.',
   )

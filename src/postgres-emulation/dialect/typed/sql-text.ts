@@ -15,7 +15,7 @@ const KEYWORDS: ReadonlySet<string> = new Set(
   tablesample then time timestamp to trailing treat trim true try_cast tuple union unique unpack
   unpivot user using values varchar variadic verbose when where window with`.split(/\s+/),
 )
-const VOLATILE = /\b(?:random|nextval|setval|gen_random_uuid)\(/
+const VOLATILE = /\b(?:random|nextval|setval|gen_random_uuid|uuidv7)\(/
 /** Longer operands are not repeated, or nested calls would grow exponentially. */
 const REPEATED_CHARACTERS_MAX = 600
 

@@ -1,6 +1,6 @@
 /** Converts between values and PostgreSQL's texts for them, while the statement runs. */
 import { FRACTION } from './constants.ts'
-import type { Context } from './context.ts'
+import { type Context, NotPostgres } from './context.ts'
 import { floatSql, printed, wide } from './numerics.ts'
 import { fill, refusalSql } from './sql-text.ts'
 import {
@@ -9,6 +9,7 @@ import {
   isApproximate,
   isArray,
   isInteger,
+  isJson,
   itemOf,
   type SqlType,
   TEXT,
@@ -57,20 +58,26 @@ export function textOf(value: Value, context: Context): Value {
   const isStyled =
     type.name === 'interval' && (context.setting('IntervalStyle') ?? 'postgres') !== 'postgres'
   const template = hasNanoseconds(type) ? PLAIN : OUTPUTS[type.name]
+  if (type.hasOtherText === true && value.asText !== undefined) return value.asText()
+  // Only the spaces and the order within an object or an array can differ.
+  if (isJson(type) && type.hasOtherText === true) {
+    const refusal = refusalSql('the text of a computed object or array of JSON')
+    const scalar = String.raw`CASE WHEN regexp_matches($1, '^\s*[[{]') THEN ${refusal} ELSE trim($1) END`
+    return { sql: fill(scalar, fill(PLAIN, sql)), type: TEXT }
+  }
+  const isPrinted = type.name === 'foreign' && type.declared !== 'inet'
   if (type.name === 'numeric' && (type.hasOtherText ?? isApproximate(type)))
-    context.mayDiffer(
+    context.differs(
       'the text of this numeric may end in other digits in DuckDB',
       'Round it, or cast it to numeric(precision, scale) first.',
     )
-  else if (template === undefined || type.hasOtherText === true || isStyled) {
-    const isPlain = isStyled || type.name === 'record' || type.declared === 'inet'
-    const report = isPlain ? context.differs : context.mayDiffer
-    report(`DuckDB may write this ${type.declared ?? 'value'} as another text`)
+  else if (type.name === 'native') throw new NotPostgres(sql)
+  else if ((template === undefined && !isPrinted) || type.hasOtherText === true || isStyled)
+    context.differs(`DuckDB may write this ${type.declared ?? 'value'} as another text`)
+  return {
+    sql: isApproximate(type) ? printed(floatSql(value)) : fill(template ?? PLAIN, sql),
+    type: TEXT,
   }
-  if (isApproximate(type)) return { sql: printed(floatSql(value)), type: TEXT }
-  const text = fill(template ?? PLAIN, sql)
-  const isPadded = type.hasOtherText === true && (type.digits?.scale ?? 0) >= TEXT_SCALE
-  return { sql: isPadded ? `rtrim(rtrim(${text}, '0'), '.')` : text, type: TEXT }
 }
 
 /** Returns the list of the results of `convert` for each item of an array. */
@@ -111,6 +118,8 @@ const INPUTS: Readonly<Record<string, string>> = {
 /** DuckDB's cast reads every text for these types as PostgreSQL does, or refuses it. */
 const READ_ALIKE = /^(?:float\d|uuid|json|enum)$/
 const TEXT_SCALE = 12
+const BYTE = String.raw`(25[0-5]|(2[0-4]|1\d|[1-9])?\d)`
+const IPV4 = String.raw`${BYTE}(\.${BYTE}){3}`
 
 /** Returns the branches of a CASE that round a time's text to microseconds. DuckDB cuts it. */
 function roundingCases(cut: string, type: SqlType): string {
@@ -127,7 +136,9 @@ function roundingCases(cut: string, type: SqlType): string {
 /** Casts a text that is not a constant. */
 export function fromText({ sql }: Value, type: SqlType, context: Context): Value {
   const guarded = (forms: string, target: SqlType, text = '$1'): Value => {
-    const refusal = refusalSql(`casting a text in this form to ${type.name}`)
+    const refusal = refusalSql(
+      `casting a text in this form to ${type.name === 'foreign' ? type.declared : type.name}`,
+    )
     const { sql: cut } = castAs(text, target)
     const rounding = type.name.startsWith('time') ? roundingCases(cut, type) : ''
     const template = `CASE WHEN NOT regexp_full_match($1, '(?i) *(${forms}) *') THEN ${refusal}${rounding} ELSE ${cut} END`
@@ -160,7 +171,8 @@ export function fromText({ sql }: Value, type: SqlType, context: Context): Value
   // PostgreSQL ignores an offset here.
   const local = String.raw`regexp_replace($1, '(?i)(:[\d.]+)${OFFSET} *$', '\1')`
   if (forms !== undefined) return guarded(forms, type, type.name === 'timestamp' ? local : '$1')
+  if (type.name === 'foreign' && type.declared === 'inet') return guarded(IPV4, type, 'trim($1)')
   if (!READ_ALIKE.test(type.name))
-    context.mayDiffer(`DuckDB casts a text to ${type.declared ?? 'this type'} by its own rules`)
+    context.differs(`DuckDB casts a text to ${type.declared ?? 'this type'} by its own rules`)
   return castAs(sql, type)
 }

@@ -1,13 +1,15 @@
 /**
  * Translates PostgreSQL's statements about rows into DuckDB's SQL, by the types of their operands.
- * A statement gets PostgreSQL's answer, or a warning, or is refused with 0A000: see `Difference`.
- * One that PostgreSQL would not run is left to DuckDB.
+ * A statement gets PostgreSQL's answer, or is refused with 0A000. One that PostgreSQL would not run
+ * is left to DuckDB.
  */
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { fold } from '../../../sql/names.ts'
 import type { DeclaredType } from '../../../sql/schema/table.ts'
+import { withViewNotes } from '../../../sql/view-notes.ts'
 import { type Fields, findAll, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
+import { DIALECT_HINT } from '../two-meanings.ts'
 import { assign, output } from './casts.ts'
 import { checkDistinct } from './columns.ts'
 import {
@@ -20,7 +22,7 @@ import {
   type Scope,
   unsupportedSyntax,
 } from './context.ts'
-import { declaredOf } from './declared-types.ts'
+import { declaredOf, notesOf } from './declared-types.ts'
 import { translateExpression } from './expressions.ts'
 import { fitsUnbounded } from './numerics.ts'
 import { OPERATOR_FUNCTIONS } from './operator-functions.ts'
@@ -29,11 +31,10 @@ import { type ClientParameters, Parameters } from './parameters.ts'
 import type { Rebind } from './rebinding.ts'
 import { nameSql } from './sql-text.ts'
 import { CHANGE_KINDS } from './statements/changes.ts'
-import { relationName, renamed, UnknownColumns } from './statements/from.ts'
-import { ownChangeWarnings } from './statements/own-changes.ts'
+import { relationName, renamed } from './statements/from.ts'
+import { ownChangeDifferences } from './statements/own-changes.ts'
 import { translateQuery } from './statements/query.ts'
 import { checkSequenceCalls, sequenceCallsIn } from './statements/sequence-calls.ts'
-import { QUOTIENT_AS_FLOAT, quotientsOf, viewQuery, withFloats } from './stored-quotients.ts'
 import { sqlOf, withColumns } from './subqueries.ts'
 import { arrayOf, isArray, isOffered, itemOf, UNBOUNDED } from './types.ts'
 import { WorkLimits } from './work-limits.ts'
@@ -47,7 +48,7 @@ export interface Translation {
   /** The types of the client's parameters. */
   readonly typeIds: readonly number[]
   readonly warnings: readonly Difference[]
-  readonly quotients?: Context['quotients'] | undefined
+  readonly notes?: Context['notes'] | undefined
   /** Whether each column of the result is `jsonb` or an array of it. */
   readonly areJsonb?: readonly boolean[] | undefined
   /** The type of each column of the result, where DuckDB has another. */
@@ -87,18 +88,19 @@ export function mayChangeData(statement: unknown): boolean {
   )
 }
 
-/** Returns the outermost scope of a translation, and the differences that it records. */
+/** The reasons to refuse a statement, and its warnings by their messages. */
+interface Findings {
+  readonly differences: Difference[]
+  readonly warnings: Map<string, Difference>
+}
+
+/** Returns the outermost scope of a translation, and what it finds. */
 export function beginTranslation(
   environment: Environment,
   client: ClientParameters,
   isStored: boolean,
-): readonly [Scope, Map<string, Difference>] {
-  const differences = new Map<string, Difference>()
-  const report =
-    (kind: Difference['kind']) =>
-    (message: string, hint = GENERAL_HINT): void => {
-      differences.set(`${kind} ${message}`, { message, hint, kind })
-    }
+): readonly [Scope, Findings] {
+  const findings: Findings = { differences: [], warnings: new Map() }
   const context: Context = {
     ...environment,
     parameters: new Parameters(client),
@@ -109,22 +111,33 @@ export function beginTranslation(
     intervals: new Map(),
     witnessed: new Set(),
     correlated: new Set(),
-    quotients: [],
+    notes: [],
     hasWideColumn: false,
-    differs: report('plain'),
-    mayDiffer: report('unusual'),
-    rounds: report('rounded'),
-    warns: report('remark'),
+    differs: (message, hint = GENERAL_HINT) => void findings.differences.push({ message, hint }),
+    warns: (warning) => void findings.warnings.set(warning.message, warning),
     expression: translateExpression,
     query: translateQuery,
   }
-  return [{ context, outer: null, sources: [], columns: [], queries: new Map() }, differences]
+  return [{ context, outer: null, sources: [], columns: [], queries: new Map() }, findings]
 }
 
 export function refusalOf({ message, hint }: Difference): SessionError {
-  return new SessionError('0A000', `this could store other data than PostgreSQL: ${message}`, {
+  return new SessionError('0A000', `DuckDB cannot give PostgreSQL's answer: ${message}`, {
     hint,
   })
+}
+
+/** Leaves a statement to DuckDB. @throws SessionError, and what the environment throws */
+export function leaveUntranslated(
+  statement: unknown,
+  environment: Environment,
+  client: ClientParameters,
+): Translation {
+  const [{ context }] = beginTranslation(environment, client, false)
+  const values = client.values ?? []
+  const [difference] = ownChangeDifferences(statement, context, values)
+  if (difference !== undefined) throw refusalOf(difference)
+  return { sql: null, values, typeIds: [], warnings: [] }
 }
 
 /** @throws SessionError, and what the environment throws */
@@ -133,63 +146,26 @@ export function translateStatement(
   environment: Environment,
   client: ClientParameters,
 ): Translation {
-  try {
-    return translateTyped(statement, environment, client)
-  } catch (error) {
-    if (!(error instanceof SessionError)) throw error
-    // Some operations are offered for a float, but not for a quotient. So try again with floats.
-    const relation: Environment['relation'] = (name) => withFloats(environment.relation(name))
-    const translation = translateTyped(statement, { ...environment, relation }, client)
-    // A value may have caused the first refusal.
-    return { ...translation, rebind: null, warnings: [...translation.warnings, QUOTIENT_AS_FLOAT] }
-  }
-}
-
-/** Leaves a statement to DuckDB, and warns of what it stores. @throws as the environment does */
-export function leaveUntranslated(
-  statement: unknown,
-  environment: Environment,
-  client: ClientParameters,
-): Translation {
-  const [{ context }] = beginTranslation(environment, client, false)
-  const values = client.values ?? []
-  return { sql: null, values, typeIds: [], warnings: ownChangeWarnings(statement, context, values) }
-}
-
-function translateTyped(
-  statement: unknown,
-  environment: Environment,
-  client: ClientParameters,
-): Translation {
   const isView = unwrap(statement)[0] === 'ViewStmt'
-  const [scope, differences] = beginTranslation(environment, client, isView)
-  const { parameters, mayDiffer, quotients } = scope.context
-  let written: Pick<Translation, 'values' | 'rebind' | keyof WrittenStatement> = {
-    sql: null,
-    values: client.values ?? [],
-  }
+  const [scope, { differences, warnings }] = beginTranslation(environment, client, isView)
+  const { parameters, notes } = scope.context
   try {
     let draft = writeStatement(statement, scope)
     // FROM is written before the expressions that turn out to need another column in it.
     if (scope.context.witnessed.size + scope.context.correlated.size > 0) {
-      differences.clear()
-      quotients.length = 0
+      differences.length = 0
+      notes.length = 0
       draft = writeStatement(statement, scope)
     }
-    written = { ...draft, ...parameters.finish(draft.sql) }
-    if (written.sql?.includes('val(') === true) checkSequenceCalls(statement, scope.context)
+    const written = { ...draft, ...parameters.finish(draft.sql) }
+    if (written.sql.includes('val(')) checkSequenceCalls(statement, scope.context)
+    if (differences[0] !== undefined) throw refusalOf(differences[0])
+    return { ...written, typeIds: parameters.typeIds, warnings: [...warnings.values()], notes }
   } catch (error) {
-    if (error instanceof UnknownColumns)
-      mayDiffer(`a statement with ${error.message}() in FROM follows DuckDB's rules`)
-    else if (!(error instanceof NotPostgres)) throw error
-    else if (scope.context.hasNestedList)
-      mayDiffer("a statement that computes with an array of arrays follows DuckDB's rules")
-    else return leaveUntranslated(statement, environment, client)
+    if (!(error instanceof NotPostgres)) throw error
+    if (!scope.context.hasNestedList) return leaveUntranslated(statement, environment, client)
+    throw refusalOf({ message: 'it computes with an array of arrays', hint: DIALECT_HINT })
   }
-  const warnings = [...differences.values()]
-  const refused = warnings.find(({ kind }) => kind === 'plain')
-  if (refused !== undefined && (isView || mayChangeData(statement))) throw refusalOf(refused)
-  return { ...written, typeIds: parameters.typeIds, warnings, quotients }
 }
 
 function writeStatement(statement: unknown, scope: Scope): WrittenStatement {
@@ -231,9 +207,13 @@ function viewSql(fields: Fields, scope: Scope): string {
   if (fields['withCheckOption'] !== 'NO_CHECK_OPTION') throw unsupportedSyntax('WITH CHECK OPTION')
   const query = withColumns(storedQuery(fields, scope), (each) => output(each, scope.context))
   if (findAll(fields, 'LockingClause').length > 0)
-    scope.context.warns('a view locks no rows in DuckDB', 'Put FOR UPDATE in the queries instead.')
+    scope.context.differs(
+      'a view locks no rows in DuckDB',
+      'Put FOR UPDATE in the queries instead.',
+    )
   const head = headSql(fields['view'], fields['aliases'], scope)
-  return `CREATE ${fields['replace'] === true ? 'OR REPLACE ' : ''}VIEW ${head} AS ${viewQuery(query)}`
+  const notes = query.columns.map(({ type }) => notesOf(type))
+  return `CREATE ${fields['replace'] === true ? 'OR REPLACE ' : ''}VIEW ${head} AS ${withViewNotes(sqlOf(query), notes)}`
 }
 
 function storedQuery(fields: Fields, scope: Scope): Query {
@@ -258,8 +238,10 @@ function newTableSql(fields: Fields, scope: Scope): string {
       ? assign(value, isArray(value.type) ? arrayOf(UNBOUNDED) : UNBOUNDED, context)
       : value
   })
-  const columns = renamed(query.columns, into['colNames'])
-  context.quotients.push(...quotientsOf(query).map((at) => columns[at - 1]?.name ?? ''))
+  for (const { name, type } of renamed(query.columns, into['colNames'])) {
+    const notes = notesOf(type)
+    if (Object.values(notes).some(Boolean)) context.notes.push({ name, ...notes })
+  }
   const head = headSql(into['rel'], into['colNames'], scope)
   const rows = into['skipData'] === true ? `SELECT * FROM (${sqlOf(query)}) LIMIT 0` : sqlOf(query)
   return `CREATE TABLE ${fields['if_not_exists'] === true ? 'IF NOT EXISTS ' : ''}${head} AS ${rows}`

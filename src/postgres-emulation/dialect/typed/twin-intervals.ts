@@ -9,9 +9,14 @@ import type { SqlType, Value } from './types.ts'
 const DAY_US = 86_400_000_000n
 
 /** Hides a constant operand from the optimizer, if an earlier one is as long in other units. */
-export function apartFromTwins(value: Value, result: SqlType, context: Context): Value {
+export function apartFromTwins(
+  value: Value,
+  result: SqlType,
+  context: Context,
+  mayHide = context.isOfTable !== true,
+): Value {
   const { sql, type, constant } = value
-  if (type.name !== 'interval' || !constant || context.isOfTable === true) return value
+  if (type.name !== 'interval' || !constant) return value
   const { months, days, micros } = readInterval(constant.text.trim())
   const hasEvenDays =
     result.name === 'timestamp' ||
@@ -21,6 +26,8 @@ export function apartFromTwins(value: Value, result: SqlType, context: Context):
   const twins = context.intervals.get(length) ?? new Set()
   context.intervals.set(length, twins.add(units))
   const at = [...twins].indexOf(units)
+  if (at > 0 && !mayHide)
+    context.differs('DuckDB takes 1 month for 30 days here', 'Write both in days, or in months.')
   // The value never varies, so quotes hide the call from `isVolatile`.
   return at === 0 ? value : { ...value, sql: `CASE WHEN "random"() <= ${at} THEN ${sql} END` }
 }

@@ -15,6 +15,7 @@ const ALIASES: Readonly<Record<string, string>> = {
 }
 const BUILT_IN: ReadonlySet<string> = new Set(SERVER_TYPES.map(({ name }) => name))
 const NAME_CHARACTERS_MAX = 63
+const ALL_FIELDS = 0x7fff
 
 /** Returns the numbers in parentheses after a type's name. @throws NotPostgres */
 export function modifiersOf(typeName: Fields): number[] {
@@ -60,7 +61,9 @@ function itemType(path: string[], [size, scale = 0]: number[], context: Context)
   }
   if (declared === 'name') return { name, size: NAME_CHARACTERS_MAX }
   if (size === undefined) return { name, declared }
-  if (name !== 'numeric') return { name, declared, size: name === 'interval' ? 0 : size }
+  // An interval has its fields first, and then its precision.
+  if (name === 'interval') return { name, declared, size: size === ALL_FIELDS ? scale : -1 }
+  if (name !== 'numeric') return { name, declared, size }
   if (size > DECIMAL_DIGITS_MAX || scale < 0 || scale > size)
     throw unsupported(
       `numeric(${size},${scale})`,

@@ -24,6 +24,8 @@ export interface SqlType {
   readonly size?: number | undefined
   /** The length of a `varchar(n)` or `char(n)` column, which its check enforces. */
   readonly checkedLength?: number | undefined
+  /** Whether the table has no such check, as after `CREATE TABLE … AS`. */
+  readonly lacksCheck?: boolean | undefined
   /** Whether an enum column was defined in PostgreSQL's SQL, and not in DuckDB's own. */
   readonly refusesOtherLabels?: boolean | undefined
   /** Whether COLLATE has named "C", in which only ASCII has letters. Absent without COLLATE. */
@@ -59,6 +61,8 @@ export interface Value {
   readonly fraction?: readonly [dividend: Value, divisor: Value] | undefined
   /** For a choice among exact and approximate numbers: rounds only the latter. */
   readonly roundedTo?: ((places: number) => Value) | undefined
+  /** For a choice among numbers with different scales: the text of the chosen one. */
+  readonly asText?: (() => Value) | undefined
   /** For a number that is cast from a `float8`: that float, which is cheaper than `sql`. */
   readonly float?: string | undefined
 }

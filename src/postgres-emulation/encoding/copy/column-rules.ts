@@ -1,7 +1,7 @@
 /** The rules for storing a value in a column that PostgreSQL has and DuckDB lacks. */
 
 import type { ColumnField } from '../../../query-protocol/results/column-field.ts'
-import type { DeclaredType } from '../../../sql/schema/table.ts'
+import { type DeclaredType, tooLong } from '../../../sql/schema/table.ts'
 import { SessionError } from '../../../postgres-protocol/session-error.ts'
 import { isPrintedAddress } from '../input/addresses.ts'
 import { severalDimensions, unsupported } from '../input/input-errors.ts'
@@ -27,7 +27,7 @@ export function columnRule(
   if (name === 'inet' || name === 'cidr' || name === 'macaddr')
     return (text) => printedAddress(name, text)
   if ((name === 'varchar' || name === 'bpchar') && size !== undefined)
-    return (text) => withoutSurplusSpaces(text, size)
+    return (text) => fitted(text, name, size)
   return null
 }
 
@@ -64,13 +64,13 @@ function nestedList(text: string): string {
   return text
 }
 
-/** Cuts spaces beyond the length. The table's own check refuses a text that is still too long. */
-function withoutSurplusSpaces(text: string, size: number): string {
-  if (text.length <= size || !text.endsWith(' ')) return text
-  const kept = Array.from(text.slice(0, 2 * size))
-    .slice(0, size)
-    .join('')
-  return /[^ ]/.test(text.slice(kept.length)) ? text : kept
+/** Cuts spaces beyond the length, and pads a `char(n)`. */
+function fitted(text: string, type: string, size: number): string {
+  if (type === 'varchar' && text.length <= size) return text
+  const kept = Array.from(text.slice(0, 2 * size)).slice(0, size)
+  const start = kept.join('')
+  if (/[^ ]/.test(text.slice(start.length))) throw new SessionError('22001', tooLong(type, size))
+  return type === 'bpchar' ? start + ' '.repeat(size - kept.length) : start
 }
 
 /** Addresses are stored as texts, so only the form that PostgreSQL prints is accepted. */

@@ -28,6 +28,11 @@ const ABBREVIATED = new Map(
 /** ICU has further names of three letters, which mean another zone to PostgreSQL, or none. */
 const NAME = /^(?:[a-z_]+\/.+|[a-z-]{4,}|gb|nz|prc|ro[ck]|[ecmp]st\d[ecmp]dt|(?:utc|gmt)[\d:+-]+)$/
 
+/** Returns the seconds that an abbreviation in lower case is ahead of UTC; null for other names. */
+export function abbreviatedOffset(name: string): number | null {
+  return ABBREVIATED.get(name)?.at(0) ?? null
+}
+
 /** Returns null for a name that is not known here. `name` is in lower case. */
 export function zoneNamed(name: string): ZoneOffsets | null {
   try {

@@ -120,6 +120,8 @@ export class TransactionBlock {
         `cannot execute ${tag} in a read-only transaction`,
         this.#settings.asksReadOnly ? {} : { hint: READ_ONLY_HINT },
       )
+    if (this.#kind === 'none' && tag === 'LOCK TABLE')
+      throw new SessionError('25P01', 'LOCK TABLE can only be used in transaction blocks')
     if (this.#kind === 'none') return
     this.#settings.handleQuery()
     const needsSnapshot = SNAPSHOT_LEVELS.has(isolation)

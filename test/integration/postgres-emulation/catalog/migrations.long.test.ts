@@ -8,19 +8,15 @@ type Step = string | readonly [sql: string, answer: string]
 
 const KNOWN_TO_DUCKDB: readonly Step[] = [
   `CREATE TABLE Teams (TeamId int PRIMARY KEY, Name varchar(3), n int CHECK (n > 0));
-      CREATE TABLE Players (Team int REFERENCES Teams (TeamId)); COMMENT ON TABLE Players IS 'own'`,
-  "INSERT INTO teams VALUES (1, 'longer', 1); ALTER TABLE Teams ADD Town varchar(2)",
+      CREATE TABLE Players (Team int REFERENCES Teams (TeamId)); ALTER TABLE Teams ADD Town text`,
+  ["INSERT INTO teams VALUES (1, 'longer', 1)", '22001'],
+  ['INSERT INTO players VALUES (1)', '23503 players_team_fkey'],
   [
-    "SELECT column_name FROM duckdb_columns() WHERE table_name = 'Teams' ORDER BY column_index",
-    'TeamId,Name,n,Town',
+    "SELECT column_name FROM duckdb_columns() WHERE table_name = 'teams' ORDER BY column_index",
+    'teamid,name,n,town',
   ],
-  [
-    "SELECT comment FROM duckdb_tables() WHERE table_name IN ('Teams', 'Players') ORDER BY table_name",
-    'own,',
-  ],
-  'MERGE INTO players USING (SELECT 1 AS t) s ON team = t WHEN NOT MATCHED THEN INSERT VALUES (t)',
   'SET search_path = other, public; TRUNCATE players',
-  'TRUNCATE teams',
+  ['TRUNCATE teams', '0A000'],
   'DROP TABLE players, teams',
 ]
 
@@ -197,8 +193,8 @@ async function play(database: string, steps: readonly Step[]): Promise<void> {
   }
 }
 
-// This comes first: the later scripts leave tables that select PostgreSQL's rules.
-it("keeps DuckDB's rules for definitions that it knows", { timeout: 120_000 }, async () => {
+// This comes first: the later scripts leave tables that only PostgreSQL would define.
+it("follows PostgreSQL's rules from the first table on", { timeout: 120_000 }, async () => {
   await play('shop', KNOWN_TO_DUCKDB)
 })
 
@@ -249,7 +245,7 @@ describe.each(sampleDatabases)('the database %s', { timeout: 120_000 }, (databas
         "SELECT ticket FROM notes WHERE id = currval(pg_get_serial_sequence('notes', 'id'))",
       ),
     ).toBe('31')
-    expect(await own(`INSERT INTO tk (n) SELECT 'e'; ${ask}`)).toBe('33|33')
+    await own("INSERT INTO tk (n) SELECT 'e'")
     await other('INSERT INTO tk DEFAULT VALUES')
     expect(await own(ask)).toBe(database === 'shop' ? '0A000' : '33|33')
     await own('DISCARD ALL')
@@ -308,7 +304,7 @@ it('refuses what DuckDB would give another meaning', { timeout: 120_000 }, async
     "INSERT INTO people (mail) VALUES ('a'), ('a'), (NULL) ON CONFLICT DO NOTHING",
     "INSERT INTO people (id, mail) SELECT id + 50, 'm' || id FROM heads ON CONFLICT DO NOTHING",
     ['SELECT count(*) FROM people', '5'],
-    ["UPDATE people SET land = 'a'", '0A000'],
+    ["UPDATE people SET land = 'a' WHERE id = 52 RETURNING land", 'a '],
     ["UPDATE people SET land = 'abc'", '22001'],
     "UPDATE people SET seen = '2024-01-01 00:00:00.25+00'",
     ["SELECT count(*) FROM people WHERE seen = '2024-01-01 00:00:00.3+00'", '5'],

@@ -14,10 +14,12 @@ it('classifies each function that the port answers itself', () => {
 })
 
 it.each([
-  ["set_config('app.tenant', $1 || '', false)", 'off', 1],
-  ['U&"s\\0065t_config"($1, $2, true), set_config($3, $4, true)', 'off', 1],
+  [
+    "set_config('bytea_output', 'hex', false), set_config(name, 'view, foreign-table', false)",
+    'off',
+    0,
+  ],
   ["current_setting('app.tenant'::text)", 'off', 0],
-  ["current_setting('app.' || $1, true)", 'off', 1],
   ["has_table_privilege(oid, 'INSERT')", 'off', 0],
   ["has_table_privilege(oid, 'INSERT')", 'on', 1],
   ["has_table_privilege(current_user, 't', 'select')", 'on', 0],
@@ -32,4 +34,14 @@ it.each([
   const session = { user: 'ann', setting: () => readOnly }
   expect(mayCallStandIn(sql)).toBe(true)
   expect(standInWarnings(await parse(sql), session)).toHaveLength(count)
+})
+
+it.each([
+  "set_config('app.tenant', $1 || '', false)",
+  'U&"s\\0065t_config"($1, $2, true), set_config($3, $4, true)',
+  "current_setting('app.' || $1, true)",
+])('refuses %s', async (calls) => {
+  const tree: unknown = await parse(`SELECT ${calls}`)
+  expect(mayCallStandIn(calls)).toBe(true)
+  expect(() => standInWarnings(tree, { user: 'ann' })).toThrow('is not supported')
 })

@@ -1,8 +1,16 @@
 /** Aggregates and window functions. */
 import { expectSortable } from '../casts.ts'
 import { digitsOf, floatSql } from '../numerics.ts'
-import { isVolatile } from '../sql-text.ts'
-import { castAs, decimal, DECIMAL_DIGITS_MAX, NUMERIC, spellingOf, type Value } from '../types.ts'
+import { bound, isVolatile } from '../sql-text.ts'
+import {
+  castAs,
+  decimal,
+  DECIMAL_DIGITS_MAX,
+  isArray,
+  NUMERIC,
+  spellingOf,
+  type Value,
+} from '../types.ts'
 import { type Call, type Rules, SAME } from './rule.ts'
 
 function plain({ name, args, aggregate }: Call): string {
@@ -41,9 +49,23 @@ function spreadAround(mean: string): (call: Call) => string {
   return (call) => `(${plain(call)} + 0 * ${plain({ ...call, name: mean })})`
 }
 
+/** The two round the position otherwise, unless the fraction is exact as a float. */
+function discrete(call: Call): string {
+  const [share, value] = call.args
+  if (Number.isInteger(Number(spellingOf(share)) * 1024)) return plain(call)
+  const sorted = `list_filter(${call.aggregate('list', share.sql, value.sql)}, lambda item_: item_ IS NOT NULL)`
+  return bound([sorted, share.sql], (list, shares) => {
+    const at = (sql: string): string =>
+      `CASE WHEN ${sql} BETWEEN 0 AND 1 THEN ${list}[greatest(1, CAST(ceil(${sql} * len(${list})) AS BIGINT))] END`
+    if (!isArray(share.type)) return at(shares)
+    return `CASE WHEN len(${list}) > 0 THEN list_transform(${shares}, lambda share_: ${at('share_')}) END`
+  })
+}
+
 export const AGGREGATE_RULES: Rules = {
   'sum (int2|int4)': (call) => castAs(plain(call), call.result),
   'sum (int8|numeric)': sum,
+  'sum (float4)': (call) => castAs(plain(call), call.result),
   'sum (float8)': SAME,
   'avg (int.|numeric)': average,
   'avg (float.)': SAME,
@@ -64,10 +86,9 @@ export const AGGREGATE_RULES: Rules = {
   regr_syy: spreadAround('regr_avgy'),
   regr_count: (call) => castAs(plain(call), call.result),
   'corr regr_slope regr_intercept regr_r2': unlessConstant,
-  'percentile_cont (float8,float8)': SAME,
-  // The two round the position otherwise, unless the fraction is exact as a float.
-  'percentile_disc (float8,anyelement)': (call) =>
-    Number.isInteger(Number(spellingOf(call.args[0])) * 1024) ? plain(call) : null,
+  'percentile_cont (_?float8,float8)': SAME,
+  percentile_disc: discrete,
+  mode: SAME,
   'row_number rank dense_rank percent_rank cume_dist ()': SAME,
   'ntile lag lead first_value last_value nth_value': SAME,
 }

@@ -6,7 +6,7 @@ import { sqlString } from '../../../../sql/quoting.ts'
 import { settle } from '../casts.ts'
 
 import { type Context, NotPostgres } from '../context.ts'
-import { fill, once } from '../sql-text.ts'
+import { bound, fill, listSql, once, refusalSql } from '../sql-text.ts'
 import { eachItem, joined, textOf } from '../text-forms.ts'
 import { castAs, isArray, isJson, TEXT, type Value } from '../types.ts'
 import { type Call, constantIn, type Rules, SAME } from './rule.ts'
@@ -60,13 +60,11 @@ function pointerOf(keys: readonly string[]): string {
 function field(call: Call): Value {
   const [json, key] = call.args
   const constant = key.constant?.text
-  if (typeof constant === 'string' && /^(?:\$[.[]|\/)/.test(constant)) {
-    call.context[constant.startsWith('$') ? 'warns' : 'differs'](
-      'DuckDB reads a key that begins with $ or / as a path',
-      'Use json_extract for a path.',
+  if (/^\$[.[]/.test(constant ?? ''))
+    call.context.differs(
+      'DuckDB reads a key that begins with $ as a path',
+      'Use json_extract_string or json_extract for a path.',
     )
-    return { sql: `(${json.sql} ${call.name} ${key.sql})`, type: call.result }
-  }
   if (typeof constant === 'string' && !/^\d+$/.test(constant))
     return partAt(call, pointerOf([constant]))
   // A pointer would also take a number for the position in an array.
@@ -88,6 +86,27 @@ function atPath(call: Call, keys: ReadonlyArray<string | null>): Value | null {
   const isPlain = (key: string | null): key is string =>
     key !== null && !/^(?:[-+0\s]\d+|\$[.[].*)$/.test(key)
   return keys.length > 0 && keys.every(isPlain) ? partAt(call, pointerOf(keys)) : null
+}
+
+/** Returns the keys and the values of an object as two lists. */
+function members(call: Call): Value {
+  const [json] = call.args
+  const result = call.name.endsWith('_text') ? TEXT : { name: json.type.name }
+  const refusal = refusalSql('the keys of a document that is no object')
+  const keysOf = (sql: string): string =>
+    fill(`CASE WHEN json_type($1) <> 'OBJECT' THEN ${refusal} ELSE json_keys($1) END`, sql)
+  const key = { sql: 'key_', type: TEXT }
+  const valueIn = (sql: string): Value =>
+    field({ ...call, result, args: [{ ...json, sql }, key, key] })
+  const values = bound(
+    [json.sql],
+    (sql) => `list_transform(${keysOf(sql)}, lambda key_: ${valueIn(sql).sql})`,
+  )
+  const items = [
+    { name: 'key', type: TEXT, sql: keysOf(json.sql) },
+    { name: 'value', type: valueIn(json.sql).type, sql: values },
+  ]
+  return { sql: `list_zip(${listSql(items)})`, type: { name: 'record' }, items }
 }
 
 const STRING_FORM = 'CAST(to_json($1) AS VARCHAR)'
@@ -115,6 +134,8 @@ class JsonWriter {
     const value = settle(given, this.#context)
     const { sql, type, items } = value
     const comma = this.#isBinary ? ', ' : ','
+    if (/^(?:INTEGER|BIGINT|VARCHAR)\[\]\[\]$/.test(type.engine ?? '') && !this.#isBinary)
+      return fill(STRING_FORM, sql)
     if (type.name === 'native') throw new NotPostgres(sql)
     if (isArray(type)) {
       const texts = eachItem(value, (each) => ({ sql: this.member(each), type: TEXT }))
@@ -213,6 +234,7 @@ export const JSON_RULES: Rules = {
       call.args.slice(1).map((key) => constantIn(call, key)),
     ),
   json_array_length: SAME,
+  'json_each json_each_text jsonb_each jsonb_each_text': members,
 
   'to_json to_jsonb row_to_json array_to_json (\\w+)': written((writer, { args }) =>
     writer.text(args[0]),

@@ -75,11 +75,8 @@ export const NUMBER_RULES: Rules = {
   '/ (numeric,numeric)': ({ args: [a, b] }) => divide(a, b),
   '% mod (numeric,numeric)': ({ args: [a, b], context }) => {
     const result = remainder(a, b)
-    if (result.type.digits === undefined)
-      context.mayDiffer(
-        'DuckDB computes the remainder of this numeric in floats',
-        'Round it first.',
-      )
+    if ((result.type.digits ?? result.fraction) === undefined)
+      context.differs('DuckDB computes the remainder of this numeric in floats', 'Round it first.')
     return result
   },
   '+ (int.|float.|numeric)': ({ args: [value] }) => value,

@@ -37,26 +37,34 @@ export function likeSql(
 function like({ name, args: [text, pattern], context, hasAsciiCase }: Call): string {
   // Frameworks escape only these three characters. Any other backslash may be meant as itself.
   if (pattern.constant?.text.replaceAll(/\\[\\%_]/g, '').includes('\\') === true)
-    context.warns(
-      'a backslash in LIKE escapes the next character, as in PostgreSQL; DuckDB matches it',
-      DIALECT_HINT,
-    )
+    context.warns({
+      message:
+        'a backslash in LIKE escapes the next character, as in PostgreSQL; DuckDB matches it',
+      hint: DIALECT_HINT,
+    })
   return likeSql(name, hasAsciiCase, text, pattern)
 }
 
 function checkBoundaries({ constant }: Value, context: Context): void {
   if (/\\b/i.test(constant?.text.replaceAll('\\\\', '') ?? ''))
-    context.differs('DuckDB reads \\b as the edge of a word, and PostgreSQL as a backspace')
+    context.differs(
+      'DuckDB reads \\b as the edge of a word, and PostgreSQL as a backspace',
+      String.raw`Write (^|\W) or (\W|$).`,
+    )
 }
 
 function matches({ name, args: [text, pattern], context, hasAsciiCase }: Call): string {
   const [ignoresCase, constant] = [name.endsWith('*'), spellingOf(pattern)]
   const regex = typeof constant === 'string' ? regexOf(constant, ignoresCase, hasAsciiCase) : null
   checkBoundaries(pattern, context)
-  if (constant !== null && regex === null)
-    context.mayDiffer('DuckDB reads this regular expression by the rules of RE2')
-  const refusal = refusalSql('a computed regular expression with \\b')
-  const checked = String.raw`CASE WHEN regexp_matches($1, '\\[bB]') THEN ${refusal} ELSE $1 END`
+  if (typeof constant === 'string' && regex === null)
+    context.differs(
+      'DuckDB lacks a part of this regular expression',
+      'Write it without lookaheads, references and flags.',
+    )
+  const refusal = refusalSql('a computed regular expression with classes, flags or escaped letters')
+  const unlike = String.raw`\\[^d[:punct:]]|\[[:.=]|\(\?[^:]|^\*{3}${ignoresCase ? '|[[:^ascii:]]' : ''}`
+  const checked = `CASE WHEN regexp_matches($1, '${unlike}') THEN ${refusal} ELSE $1 END`
   const given = constant === undefined ? fill(checked, pattern.sql) : pattern.sql
   const source = regex === null ? `${given}, 's${ignoresCase ? 'i' : ''}'` : sqlString(regex.source)
   const sql = `regexp_matches(${text.sql}, ${source})`
@@ -68,7 +76,12 @@ interface Search extends Regex {
 }
 
 /** Reads the pattern of a function that depends on where a match ends; null if that may differ. */
-function searchOf(call: Call, flagsAt: number, isRepeated = false): Search | null {
+function searchOf(
+  call: Call,
+  flagsAt: number,
+  isRepeated = false,
+  skipsEmpty = false,
+): Search | null {
   checkBoundaries(call.args[1], call.context)
   const given = call.args[flagsAt]
   const [pattern, flags] = [
@@ -81,12 +94,15 @@ function searchOf(call: Call, flagsAt: number, isRepeated = false): Search | nul
     flags.includes('g'),
   ]
   if (regex?.hasSameExtent !== true) return null
-  return (isGlobal || isRepeated) && mayMatchNothing(pattern) ? null : { ...regex, isGlobal }
+  return (isGlobal || isRepeated) && !skipsEmpty && mayMatchNothing(pattern)
+    ? null
+    : { ...regex, isGlobal }
 }
 
 function replace(call: Call): string | null {
   const [text, , replacement] = call.args
-  const search = searchOf(call, 3)
+  // An empty match that is replaced by nothing does not show.
+  const search = searchOf(call, 3, false, replacement.constant?.text === '')
   if (search === null) return null
   const refusal = refusalSql('a computed replacement with a backslash')
   const escaped = replacement.constant?.text.replaceAll(
@@ -109,7 +125,23 @@ function replace(call: Call): string | null {
   return `regexp_replace(${text.sql}, ${sqlString(search.source)}, ${rewrite}${options})`
 }
 
+/** Returns a list of all matches, or of the first. Each is a list of its groups, or of itself. */
+function allMatches(call: Call): string | null {
+  const search = searchOf(call, 2)
+  if (search === null) return null
+  const names = Array.from({ length: search.groups }, (_, at) => `'g${at}'`)
+  const [groups, items] =
+    names.length === 0
+      ? ['0', 'match_']
+      : [`[${names.join(', ')}]`, names.map((name) => `struct_extract(match_, ${name})`).join(', ')]
+  const found = `regexp_extract_all(${call.args[0].sql}, ${sqlString(search.source)}, ${groups})`
+  const lists = `list_transform(${found}, lambda match_: [${items}])`
+  if (call.name === 'regexp_match') return `${lists}[1]`
+  return search.isGlobal ? lists : `${lists}[1:1]`
+}
+
 export const PATTERN_RULES: Rules = {
+  'regexp_matches regexp_match': allMatches,
   '~~ !~~ ~~* !~~* (text,text)': like,
   '~ !~ ~* !~* (text,text)': matches,
   'similar_to_escape (text)': (call) => {

@@ -101,8 +101,12 @@ function translated(token: string, letters: Letters): string | null {
   return `${start}${items.join('')}${otherCasesIn(written, letters)}]`
 }
 
+/** The pattern is letters and ends with optional ones, as in `^https?://(www\.)?`. */
+const OPTIONAL_WORD = /^\^?(?:(\w)\?(?!\1)[:/ -]|[\w:/ -])*\((?:\?:)?(?:[\w:/ -]|\\\.)+\)\?$/
+
 /** Whether no two branches, and no two counts of a group, can match at one place. */
 function isUnambiguous(tokens: readonly string[]): boolean {
+  if (OPTIONAL_WORD.test(tokens.join(''))) return true
   const repeatsGroup = tokens.some(
     (token, at) =>
       QUANTIFIER.test(token) && (QUANTIFIER.test(tokens[at - 1] ?? '') || tokens[at - 1] === ')'),

@@ -11,10 +11,11 @@ import { type Call, constantIn, type Rules, SAME } from './rule.ts'
 /** PostgreSQL counts the positions before the first character; DuckDB counts from the end. */
 function substring({ args, context }: Call): string {
   if (isNegative(args[1]))
-    context.warns(
-      'a negative start lies before the text, as in PostgreSQL; DuckDB counts from the end',
-      DIALECT_HINT,
-    )
+    context.warns({
+      message:
+        'a negative start lies before the text, as in PostgreSQL; DuckDB counts from the end',
+      hint: DIALECT_HINT,
+    })
   if (Number(args[1].constant?.text) >= 1) return `substr(${listSql(args)})`
   const start = 'CASE WHEN $2 < 1 THEN 1 ELSE $2 END'
   const length = `CASE WHEN $2 >= 1 THEN $3 WHEN CAST($2 AS BIGINT) + $3 < 1 THEN 0 ELSE $2 + $3 - 1 END`
@@ -26,10 +27,7 @@ function substring({ args, context }: Call): string {
 function splitPart({ args, context }: Call): string {
   const [, delimiter, position] = args
   if (position.constant && Number(position.constant.text) === 0)
-    context.warns(
-      'split_part() gives an empty text for the field 0, and PostgreSQL would refuse it',
-      'Count the fields from 1.',
-    )
+    context.differs('split_part() has no field 0', 'Count the fields from 1.')
   const mayBeEmpty = (delimiter.constant?.text ?? '') === ''
   const separator = mayBeEmpty ? "CASE WHEN $2 = '' THEN chr(0) ELSE $2 END" : '$2'
   return fill(`split_part($1, ${separator}, $3)`, ...args.map(({ sql }) => sql))
@@ -45,10 +43,8 @@ function format(call: Call): string | null {
   const [pattern, ...values] = call.args
   const text = constantIn(call, pattern)
   if (text === null) return null
-  if (values.length > 0 && /\{[^{}\n\r]*\}/.test(text) && !text.includes('%')) {
-    call.context.warns("format() fills {} as DuckDB does, and PostgreSQL's would not", 'Use %s.')
-    return `format(${listSql(call.args)})`
-  }
+  if (values.length > 0 && /\{[^{}\n\r]*\}/.test(text) && !text.includes('%'))
+    call.context.differs("format() fills {} only in DuckDB's SQL", `Use %s. ${DIALECT_HINT}`)
   let next = 0
   const parts = text.split(/(%(?:\d+\$)?.?)/s).map((part, at) => {
     if (at % 2 === 0 || part === '%%') return sqlString(at % 2 === 0 ? part : '%')
@@ -119,7 +115,10 @@ export const TEXT_RULES: Rules = {
   'string_to_array (text,text)':
     "CASE WHEN $1 = '' THEN [] ELSE string_split($1, CASE WHEN $2 = '' THEN chr(0) ELSE coalesce($2, '') END) END",
   sha256: 'from_hex(sha256($1))',
-  encode: byEncoding({ hex: 'lower(hex($1))' }),
+  encode: byEncoding({
+    hex: 'lower(hex($1))',
+    base64: String.raw`regexp_replace(to_base64($1), '[^=]{76}', '\0' || chr(10), 'g')`,
+  }),
   decode: byEncoding({ hex: 'from_hex($1)', base64: 'from_base64($1)' }),
   gen_random_uuid: SAME,
 }

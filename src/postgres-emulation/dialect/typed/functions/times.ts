@@ -1,4 +1,6 @@
 /** Functions of dates, times and intervals. */
+import { fixedOffset } from '../../../../postgres-protocol/settings/zone-offsets.ts'
+import { abbreviatedOffset } from '../../../encoding/input/zone-names.ts'
 import { NotPostgres } from '../context.ts'
 import { convert } from '../casts.ts'
 import { fill, listSql, refusalSql } from '../sql-text.ts'
@@ -7,13 +9,25 @@ import { type Call, constantIn, type Rules, SAME } from './rule.ts'
 
 const UNITS =
   /^(microsecond|millisecond|second|minute|hour|day|week|month|quarter|year|decade|century|millennium|epoch|dow|isodow|doy|isoyear|timezone(?:_hour|_minute)?)s?$/
+const SHORT_UNITS: ReadonlyArray<readonly [RegExp, string]> = [
+  [/^(?:y|yrs?)$/, 'year'],
+  [/^qtr$/, 'quarter'],
+  [/^mons?$/, 'month'],
+  [/^w$/, 'week'],
+  [/^d$/, 'day'],
+  [/^(?:h|hrs?)$/, 'hour'],
+  [/^(?:m|mins?)$/, 'minute'],
+  [/^(?:s|secs?)$/, 'second'],
+  [/^(?:ms|msecs?)$/, 'millisecond'],
+  [/^(?:us|usecs?)$/, 'microsecond'],
+]
 /** Names of units that only DuckDB knows. */
 const OWN_UNITS = /^(?:dayof\w+|weekofyear|weekday|yearweek|era)$/
 
 function unitOf(call: Call): string | null {
   const name = constantIn(call, call.args[0], 'hour')?.toLowerCase() ?? ''
   if (OWN_UNITS.test(name)) throw new NotPostgres(name)
-  return UNITS.exec(name)?.[1] ?? null
+  return UNITS.exec(name)?.[1] ?? SHORT_UNITS.find(([short]) => short.test(name))?.[1] ?? null
 }
 
 export const isInUtc = ({ context }: Call): boolean =>
@@ -62,10 +76,17 @@ function extract(call: Call): Value | null {
 
 function truncate(call: Call): Value | null {
   const [[, time], unit] = [call.args, unitOf(call)]
-  // PostgreSQL's centuries begin with the year 1.
-  if (/century|millennium/.test(unit ?? ''))
-    call.context.differs(`DuckDB begins a ${unit} one year earlier`)
   if (unit === null) return null
+  const years = { century: 100, millennium: 1000 }[unit]
+  if (time.type.name === 'interval')
+    return /^(?:year|month|day|hour|minute|second)$/.test(unit)
+      ? castAs(`date_trunc('${unit}', ${time.sql})`, call.result)
+      : null
+  if (years !== undefined) {
+    // PostgreSQL's centuries begin with the year 1.
+    const start = `make_date((${part('year')} - 1) // ${years} * ${years} + 1, 1, 1)`
+    return castAs(fill(inUsualYears(start, time), time.sql), call.result)
+  }
   // DuckDB would lose the offset in the hour that a zone has twice.
   const keepsOffset =
     time.type.name === 'timestamptz' && /second|minute|hour/.test(unit) && !isInUtc(call)
@@ -81,22 +102,30 @@ function truncate(call: Call): Value | null {
 
 /** PostgreSQL reads abbreviations as fixed offsets, and offsets with the sign of POSIX. */
 const ZONE_NAME = '[A-Za-z]+/[\\w/+-]+|UTC|GMT|utc|gmt'
-/** DuckDB takes these abbreviations for zones that have PostgreSQL's offset all year today. */
-const FIXED_ZONE = /^(?:[EMHJ]ST|UCT|Zulu)$/i
 
-function zoneOf({ context }: Call, { sql, constant }: Value): string {
-  const refusal = refusalSql('a time zone that is an abbreviation or an offset')
-  if (constant === undefined)
-    return fill(
-      `CASE WHEN NOT regexp_full_match($1, '${ZONE_NAME}') THEN ${refusal} ELSE $1 END`,
-      sql,
-    )
-  if (constant !== null && !new RegExp(`^(?:${ZONE_NAME})$`).test(constant.text))
-    context[FIXED_ZONE.test(constant.text) ? 'mayDiffer' : 'differs'](
-      'DuckDB reads a time zone that is an abbreviation or an offset in its own way',
-      "Use a name such as 'Europe/Berlin'.",
-    )
-  return sql
+/** Converts between a moment and the local time of a zone that is always so far ahead of UTC. */
+function atOffset(ahead: string, { sql, type }: Value): string {
+  return type.name === 'timestamp'
+    ? `timezone('UTC', ${sql} - ${ahead})`
+    : `(timezone('UTC', ${sql}) + ${ahead})`
+}
+
+function atZone({ args: [{ sql, constant }, time] }: Call): string | null {
+  const refusal = refusalSql('a computed time zone that is an abbreviation or an offset')
+  const checked = `CASE WHEN NOT regexp_full_match($1, '${ZONE_NAME}') THEN ${refusal} ELSE $1 END`
+  if (constant === undefined) return `timezone(${fill(checked, sql)}, ${time.sql})`
+  if (constant === null || new RegExp(`^(?:${ZONE_NAME})$`).test(constant.text))
+    return `timezone(${sql}, ${time.sql})`
+  const seconds = abbreviatedOffset(constant.text.toLowerCase()) ?? fixedOffset(constant.text)
+  return seconds === null ? null : atOffset(`to_seconds(${seconds})`, time)
+}
+
+/** DuckDB's `now()` is the start of the transaction, but a new UUID has the millisecond. */
+const CLOCK = 'greatest(now(), uuid_extract_timestamp(uuidv7()))'
+
+function statementTime({ context: { receivedAtMs, isStored } }: Call): string {
+  if (isStored || receivedAtMs === undefined) return CLOCK
+  return `greatest(now(), make_timestamptz(${Math.floor(receivedAtMs) * 1000}))`
 }
 
 /** PostgreSQL subtracts the local times. With one argument, it counts up to today's midnight. */
@@ -157,18 +186,13 @@ export const TIME_RULES: Rules = {
   age,
   date_bin: dateBin,
   'extract date_part': extract,
-  'date_trunc (text,timestamp(tz)?)': truncate,
-  'timezone (text,timestamp(tz)?)': (call) =>
-    `timezone(${zoneOf(call, call.args[0])}, ${call.args[1].sql})`,
+  'date_trunc (text,(timestamp(tz)?|interval))': truncate,
+  'timezone (text,timestamp(tz)?)': atZone,
+  'timezone (interval,timestamp(tz)?)': ({ args: [ahead, time] }) => atOffset(ahead.sql, time),
   'isfinite (date|timestamp.*)': SAME,
   'now transaction_timestamp': SAME,
-  'clock_timestamp statement_timestamp': ({ name, context }) => {
-    context.mayDiffer(
-      `${name}() is the time at which the transaction began in DuckDB`,
-      'Use now().',
-    )
-    return 'now()'
-  },
+  clock_timestamp: CLOCK,
+  statement_timestamp: statementTime,
   make_date: 'make_date(CASE WHEN $1 < 0 THEN $1 + 1 ELSE $1 END, $2, $3)',
   make_time: SAME,
   'make_timestamp make_timestamptz (int4.*,float8)': ({ args, result, context }) => {

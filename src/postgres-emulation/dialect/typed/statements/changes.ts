@@ -31,13 +31,15 @@ import {
 } from './from.ts'
 import { clauseSql, rowsOf, targetsOf, targetsSql } from './select.ts'
 import { checkSharedDefaults } from './sequence-calls.ts'
+import { type GivenRows, givenValues, inGivenOrder, tellingColumns } from './upsert-order.ts'
 
 const SHARED = 'relation withClause returningClause'
 const CAST_ROWS_MAX = 100
 const MERGES_TWICE = 'MERGE command cannot affect row a second time'
 
 /** Writes a statement up to its RETURNING. Also returns the scope of that clause. */
-type Change = (fields: Fields, table: From, scope: Scope) => readonly [string, Scope]
+type Change = (fields: Fields, table: From, scope: Scope, showsOrder: boolean) => Written
+type Written = readonly [sql: string, returning: Scope, given?: GivenRows | undefined]
 
 const CHANGES: Readonly<Record<string, readonly [known: string, Change]>> = {
   InsertStmt: ['cols selectStmt onConflictClause override', insertOf],
@@ -49,7 +51,7 @@ const CHANGES: Readonly<Record<string, readonly [known: string, Change]>> = {
 export const CHANGE_KINDS: readonly string[] = Object.keys(CHANGES)
 
 /** @param fields the fields of a statement whose WITH is in `outer` already */
-export function changeOf(kind: string, fields: Fields, outer: Scope): Query {
+export function changeOf(kind: string, fields: Fields, outer: Scope, isNested: boolean): Query {
   const [known, change] = CHANGES[kind] ?? []
   if (change === undefined) throw unsupportedSyntax(kind)
   expectOnly(fields, `${SHARED} ${known}`)
@@ -60,11 +62,21 @@ export function changeOf(kind: string, fields: Fields, outer: Scope): Query {
   if (kind === 'InsertStmt') checkSharedDefaults(fields, stored, context)
   const target =
     kind === 'InsertStmt' ? table : withRowNumbers(table, fields['relation'] as Fields, outer)
-  const [sql, scope] = change(fields, target, innerScope(outer))
+  const [sql, scope, given] = change(
+    fields,
+    target,
+    innerScope(outer),
+    !isNested && 'returningClause' in fields,
+  )
   const returning = (fields['returningClause'] ?? {}) as Fields
   expectOnly(returning, 'exprs')
-  const sqlWith = (list: readonly Field[]): string =>
-    list.length === 0 ? sql : `${sql} RETURNING ${context.parameters.inlined(targetsSql(list))}`
+  const returningSql = (list: readonly Field[]): string =>
+    `${sql} RETURNING ${context.parameters.inlined(targetsSql(list))}`
+  const sqlWith = (list: readonly Field[]): string => {
+    if (list.length === 0) return sql
+    if (given === undefined) return returningSql(list)
+    return inGivenOrder(given, list, stored.numbered?.[0]?.column, returningSql)
+  }
   return { columns: targetsOf(returning['exprs'], scope), isPlain: true, sqlWith }
 }
 
@@ -125,27 +137,43 @@ function rowsSql(
   return `${namesSql(given)} VALUES ${tuples.map((tuple) => `(${tuple.join(', ')})`).join(', ')}`
 }
 
+/** Writes the rows of an INSERT. With `keepsOrder`, it also says how to find their positions. */
 function sourceSql(
   { cols, selectStmt, onConflictClause }: Fields,
   table: From,
   scope: Scope,
-): string {
+  keepsOrder: boolean,
+): readonly [string, GivenRows?] {
   const [, select] = unwrap(selectStmt)
-  if (Object.keys(select).every((name) => /^(?:valuesLists|op|limitOption)$/.test(name)))
-    return rowsSql(cols, rowsOf(select), table, scope)
+  const conflict = (onConflictClause ?? {}) as Fields
+  const key = keyOf(conflict['infer'], table)
+  if (Object.keys(select).every((name) => /^(?:valuesLists|op|limitOption)$/.test(name))) {
+    const rows = rowsOf(select)
+    const sql = rowsSql(cols, rows, table, scope)
+    if (!keepsOrder || rows.length < 2) return [sql]
+    const columns = filledColumns(cols, rows[0]?.length ?? 0, table)
+    const valuesOf = (column: Field): string[] =>
+      rows.map((row) => assignedSql(row[columns.indexOf(column)], column, scope))
+    return [sql, givenValues(columns, valuesOf, key, conflict)]
+  }
   const query = scope.context.query(selectStmt, scope)
   const columns = filledColumns(cols, query.columns.length, table)
-  const assigned = withColumns(query, (value, at) =>
-    assign(value, (columns[at] as Field).type, scope.context),
+  const assigned = sqlOf(
+    withColumns(query, (value, at) => assign(value, (columns[at] as Field).type, scope.context)),
   )
-  const { action, infer } = (onConflictClause ?? {}) as Fields
-  const key = action === 'ONCONFLICT_UPDATE' ? keyOf(infer, table) : []
-  if (key.length === 0 || !key.every((column) => columns.includes(column)))
-    return `${namesSql(columns)} (${sqlOf(assigned)})`
+  const names = namesSql(columns)
+  const mayRepeatKey =
+    conflict['action'] === 'ONCONFLICT_UPDATE' &&
+    key.length > 0 &&
+    key.every((column) => columns.includes(column))
+  if (!mayRepeatKey && !keepsOrder) return [`${names} (${assigned})`]
   // DuckDB would keep the first row for each key, and drop the others.
   const repeats = `EXISTS (SELECT 1 FROM rows_ GROUP BY ${namesSql(key)} HAVING count(*) > 1)`
-  const checked = `SELECT * FROM rows_ WHERE CASE WHEN ${repeats} THEN ${refusalSql(REPEATS_KEY)} ELSE true END`
-  return `${namesSql(columns)} (WITH rows_ ${namesSql(columns)} AS MATERIALIZED (${sqlOf(assigned)}) ${checked})`
+  const guard = ` WHERE CASE WHEN ${repeats} THEN ${refusalSql(REPEATS_KEY)} ELSE true END`
+  const read = `SELECT * FROM rows_${mayRepeatKey ? guard : ''}`
+  const rows = `rows_ ${names} AS MATERIALIZED (${assigned})`
+  if (!keepsOrder) return [`${names} (WITH ${rows} ${read})`]
+  return [`${names} (${read})`, { rows, ...tellingColumns(columns, columns, key, conflict) }]
 }
 
 /** Returns the columns that ON CONFLICT names. */
@@ -158,22 +186,14 @@ function keyOf(infer: unknown, table: From): Field[] {
   })
 }
 
-function insertOf(fields: Fields, table: From, empty: Scope): readonly [string, Scope] {
+function insertOf(fields: Fields, table: From, empty: Scope, showsOrder: boolean): Written {
   if (fields['override'] === 'OVERRIDING_USER_VALUE')
     throw unsupportedSyntax('OVERRIDING USER VALUE')
   const scope = withFrom(empty, table)
   const conflict = fields['onConflictClause'] as Fields | undefined
-  const source = sourceSql(fields, table, empty)
-  const hasRows = 'selectStmt' in fields && rowsOf(unwrap(fields['selectStmt'])[1]).length !== 1
-  if (conflict !== undefined && hasRows && 'returningClause' in fields)
-    scope.context.warns(
-      'DuckDB returns the rows of ON CONFLICT in another order',
-      'Match them by their keys, and not by their positions.',
-    )
-  return [
-    `INSERT INTO ${table.sql} ${source}${conflict ? conflictSql(conflict, table, scope) : ''}`,
-    scope,
-  ]
+  const [source, given] = sourceSql(fields, table, empty, showsOrder && conflict !== undefined)
+  const ending = conflict ? conflictSql(conflict, table, scope) : ''
+  return [`INSERT INTO ${table.sql} ${source}${ending}`, scope, given]
 }
 
 function conflictSql(clause: Fields, table: From, outer: Scope): string {

@@ -1,6 +1,8 @@
 /** FROM: tables, subqueries, functions and joins. */
+import { unsupported } from '../../schema/draft.ts'
 import { columnName } from '../../syntax/column-names.ts'
 import { type Fields, lastName, listOf, namesOf, unwrap } from '../../syntax/syntax-tree.ts'
+import { DIALECT_HINT } from '../../two-meanings.ts'
 import type { Applied } from '../apply.ts'
 import { callOf } from '../calls.ts'
 import { unify } from '../casts.ts'
@@ -175,23 +177,20 @@ function functionsOf(fields: Fields, scope: Scope): From {
     return listOf(call['args']).map((list) => ({ FuncCall: { ...call, args: [list] } }))
   })
   const alias = (fields['alias'] as Fields | undefined)?.['aliasname']
-  const lists = nodes.map((node): Field => {
+  const lists = nodes.flatMap((node): readonly Field[] => {
     const [kind, call] = unwrap(node)
     const value: Applied = kind === 'FuncCall' ? callOf(call, scope) : valueOf(node, scope)
-    if (/^(?:foreign|record)$/.test(value.type.name)) throw new UnknownColumns(columnName(node))
+    if (value.isSet === true && value.items !== undefined) return value.items
+    if (/^(?:foreign|record)$/.test(value.type.name))
+      throw unsupported(`${columnName(node)}() in FROM`, DIALECT_HINT)
     const name = nodes.length === 1 && typeof alias === 'string' ? alias : columnName(node)
-    return { name, type: value.type, sql: value.isSet === true ? value.sql : `[${value.sql}]` }
+    return [{ name, type: value.type, sql: value.isSet === true ? value.sql : `[${value.sql}]` }]
   })
   if (fields['ordinality'] === true) {
     const longest = `greatest(${lists.map(({ sql }) => `len(${sql})`).join(', ')})`
     lists.push({ name: 'ordinality', type: INT8, sql: `generate_series(1, ${longest})` })
   }
   return aliased(`(${rowsOfLists(lists)})`, lists, fields, columnName(nodes[0]))
-}
-
-/** A function in FROM has no translation, so that nothing is known about its columns. */
-export class UnknownColumns extends Error {
-  override readonly name = 'UnknownColumns'
 }
 
 function rowsOfLists(lists: readonly Value[]): string {

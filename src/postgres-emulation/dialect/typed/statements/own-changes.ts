@@ -5,7 +5,7 @@ import { checkIdentities, insertedRows, positionOf } from '../../schema/identiti
 import { textOf } from '../../schema/sequence-draws.ts'
 import { isSameName } from '../../../../sql/schema/table.ts'
 import { type Fields, findAll, listOf, unwrap } from '../../syntax/syntax-tree.ts'
-import { ownSqlWarning } from '../../two-meanings.ts'
+import { inOwnSql } from '../../two-meanings.ts'
 import { FRACTION } from '../constants.ts'
 import type { Context, Difference, Relation } from '../context.ts'
 import { isInteger } from '../types.ts'
@@ -15,7 +15,7 @@ export function storingChanges(statement: unknown): Fields[] {
   return findAll(statement, 'InsertStmt', 'UpdateStmt', 'MergeStmt')
 }
 
-export function ownChangeWarnings(
+export function ownChangeDifferences(
   statement: unknown,
   context: Context,
   values: readonly QueryValue[],
@@ -30,7 +30,7 @@ export function ownChangeWarnings(
     return [
       ...(rounds ? ['an integer column rounds a text with a fraction'] : []),
       ...(setsIdentity(change, table) ? ['a change ignores GENERATED ALWAYS'] : []),
-    ].map(ownSqlWarning)
+    ].map(inOwnSql)
   })
 }
 

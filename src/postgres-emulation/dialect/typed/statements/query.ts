@@ -20,7 +20,8 @@ const MATERIALIZED: Readonly<Record<string, string>> = {
   CTEMaterializeNever: 'NOT MATERIALIZED ',
 }
 
-export function translateQuery(node: unknown, outer: Scope): Query {
+/** @param isNested whether it is a query of WITH, whose rows have no order */
+export function translateQuery(node: unknown, outer: Scope, isNested = false): Query {
   const [kind, fields] = unwrap(node)
   const clause = (fields['withClause'] ?? {}) as Fields
   const definitions = listOf(clause['ctes']).map((each) => unwrap(each)[1])
@@ -41,15 +42,17 @@ export function translateQuery(node: unknown, outer: Scope): Query {
     const how = MATERIALIZED[String(definition['ctematerialized'])] ?? ''
     return `${nameSql(String(definition['ctename']))}${names && ` (${names})`} AS ${how}(${sqlOf(query)})`
   })
-  const body = kind === 'SelectStmt' ? selectOf(fields, scope) : changeOf(kind, fields, scope)
+  const body =
+    kind === 'SelectStmt' ? selectOf(fields, scope) : changeOf(kind, fields, scope, isNested)
   if (written.length === 0) return body
   checkUnseen(definitions, fields, scope)
   const start = `WITH ${clause['recursive'] === true ? 'RECURSIVE ' : ''}${written.join(', ')} `
-  return { ...body, sqlWith: (columns) => start + body.sqlWith(columns) }
+  // An upsert may bring a WITH of its own.
+  return { ...body, sqlWith: (columns) => start + body.sqlWith(columns).replace(/^WITH /, ', ') }
 }
 
 function queryOf(node: unknown, scope: Scope): Query {
-  return settled(translateQuery(node, scope), scope)
+  return settled(translateQuery(node, scope, true), scope)
 }
 
 function withQuery(scope: Scope, { ctename, aliascolnames }: Fields, { columns }: Query): Scope {

@@ -17,8 +17,8 @@ import {
 } from '../context.ts'
 import { conditionOf } from '../expressions.ts'
 import { hasOtherForms } from '../numerics.ts'
-import { keyOf, orderSql, windowSql } from '../ordering.ts'
-import { isVolatile, listSql, nameSql } from '../sql-text.ts'
+import { groupKey, keyOf, orderSql, windowSql } from '../ordering.ts'
+import { isVolatile, listSql, nameSql, refusalSql } from '../sql-text.ts'
 import { sqlOf, withColumns } from '../subqueries.ts'
 import { type Field, INT8, type Value } from '../types.ts'
 import { fromOf } from './from.ts'
@@ -97,6 +97,7 @@ function plainSelectOf(fields: Fields, outer: Scope): Query {
     groups && ` GROUP BY ${groups}`,
     clauseSql('HAVING', fields['havingClause'], whole),
     windows.length === 0 ? '' : ` WINDOW ${windows.join(', ')}`,
+    keys.splitGuardSql(fields),
     orderSql(fields['sortClause'], (node) => keys.sortSql(node)),
     limitSql(fields, outer),
     ...listOf(fields['lockingClause']).map((each) => lockSql(unwrap(each)[1])),
@@ -115,6 +116,7 @@ function plainSelectOf(fields: Fields, outer: Scope): Query {
 class Keys {
   readonly #columns: readonly Field[]
   readonly #scope: Scope
+  readonly #groups: Value[] = []
   usesResults = false
 
   constructor(columns: readonly Field[], scope: Scope) {
@@ -136,15 +138,29 @@ class Keys {
     if (keys.length > 0)
       return `DISTINCT ON (${keys.map((key) => this.sortSql(key, 'groups')).join(', ')}) `
     if (clause === undefined) return ''
-    for (const column of this.#columns) expectSortable(column, this.#scope.context, 'groups')
+    const values = this.#columns.map(groupKey)
+    for (const value of values) expectSortable(value, this.#scope.context, 'groups')
     this.usesResults = true
-    return 'DISTINCT '
+    if (!this.#columns.some(isJsonb)) return 'DISTINCT '
+    const written = values.map((value, at) => (value === this.#columns[at] ? at + 1 : value.sql))
+    return `DISTINCT ON (${written.join(', ')}) `
   }
 
   groupsSql(nodes: unknown): string {
     return listOf(nodes)
       .map((node) => this.#groupSql(node))
       .join(', ')
+  }
+
+  /** DuckDB groups `jsonb` by its text. Returns the clause that fails if that has split a group. */
+  splitGuardSql(select: Fields): string {
+    if (!this.#groups.some(isJsonb)) return ''
+    const hidesGroups = 'havingClause' in select && this.#groups.every(isJsonb)
+    if (hidesGroups || findAll(select['groupClause'], 'GroupingSet').length > 0)
+      for (const key of this.#groups) expectSortable(key, this.#scope.context, 'groups')
+    const twins = `count(*) OVER (PARTITION BY ${listSql(this.#groups.map(groupKey))})`
+    const refusal = refusalSql('grouping equal values of jsonb that are written differently')
+    return ` QUALIFY CASE WHEN ${twins} > 1 THEN ${refusal} ELSE true END`
   }
 
   /** Unlike ORDER BY, GROUP BY prefers a column of a table to a result of the same name. */
@@ -161,8 +177,10 @@ class Keys {
     const name = bareName(node)
     const [input] = named(this.#scope.columns, name, (each) => each.name)
     const isInput = input !== undefined && (input.name === name || !hasExactly(this.#columns, name))
+    const key = (isInput ? undefined : resultOf(node, this.#columns)) ?? valueOf(node, this.#scope)
+    this.#groups.push(key)
+    if (isJsonb(key)) return key.sql
     if (isInput) return this.#expressionSql(node, 'groups')
-    const key = resultOf(node, this.#columns) ?? valueOf(node, this.#scope)
     if (hasOtherForms(key)) this.#scope.context.grouped.add(key.sql)
     return this.sortSql(node, 'groups')
   }
@@ -180,10 +198,15 @@ class Keys {
   }
 
   #positionSql(result: Field, use: KeyUse): string {
+    if (use === 'groups' && isJsonb(result)) return groupKey(result).sql
     expectSortable(result, this.#scope.context, use)
     this.usesResults = true
     return String(this.#columns.indexOf(result) + 1)
   }
+}
+
+function isJsonb({ type }: Value): boolean {
+  return type.name === 'jsonb'
 }
 
 /** Returns the name of a column that is written without its table; otherwise nothing. */

@@ -18,7 +18,7 @@ function sequenceOf(call: Fields): string {
 }
 
 /** Records a difference where the order of the calls, or their number, could show. */
-export function checkSequenceCalls(statement: unknown, { differs, mayDiffer }: Context): void {
+export function checkSequenceCalls(statement: unknown, { differs }: Context): void {
   const hint = 'Call the sequence once, in the outermost query, over a sorted subquery.'
   const inner = findAll(statement, 'RangeSubselect', 'CommonTableExpr')
   if (sequenceCallsIn(inner).some((call) => nameOf(call) === 'setval'))
@@ -30,7 +30,7 @@ export function checkSequenceCalls(statement: unknown, { differs, mayDiffer }: C
     sequenceCallsIn(val).some((call) => nameOf(call) === 'nextval') &&
     !shown.some((each) => each === '*' || each === (name ?? columnName(val)))
   if (findAll(inner, 'ResTarget').some(mayBeSkipped))
-    mayDiffer('DuckDB skips a nextval() in a subquery if its value is not used', hint)
+    differs('DuckDB skips a nextval() in a subquery if its value is not used', hint)
   for (const query of findAll(statement, 'SelectStmt', 'UpdateStmt', 'larg', 'rarg')) {
     const calls = sequenceCallsIn(query['targetList'])
     const hasRows = 'fromClause' in query || 'relation' in query
@@ -41,7 +41,7 @@ export function checkSequenceCalls(statement: unknown, { differs, mayDiffer }: C
 }
 
 /** Records a difference if an INSERT of several rows fills two columns from one sequence. */
-export function checkSharedDefaults(insert: Fields, table: Relation, { mayDiffer }: Context): void {
+export function checkSharedDefaults(insert: Fields, table: Relation, { differs }: Context): void {
   if ((table.numbered?.length ?? 0) < 2) return
   const rows = insertedRows(insert)
   const drawn = (table.numbered ?? []).filter(({ column }) => {
@@ -49,7 +49,7 @@ export function checkSharedDefaults(insert: Fields, table: Relation, { mayDiffer
     return at < 0 || (rows?.some((row) => isDefault(row[at])) ?? !('cols' in insert))
   })
   if (rows?.length !== 1 && new Set(drawn.map(({ sequence }) => sequence)).size < drawn.length)
-    mayDiffer(
+    differs(
       'DuckDB fills defaults that share a sequence column by column',
       'Give each column its own sequence.',
     )

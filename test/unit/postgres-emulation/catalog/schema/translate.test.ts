@@ -63,14 +63,9 @@ describe('statements about tables', () => {
   })
 
   it.each([
-    ['ALTER TABLE teams ADD boss int REFERENCES teams', 'not enforced'],
-    ['CREATE TABLE t (id int UNIQUE DEFERRABLE)', 'checked at once'],
-    ['LOCK TABLE teams', 'locks nothing'],
-  ])('warns of %s', async (sql, warning) => {
-    expect((await translated(sql)).warnings).toEqual([expect.stringContaining(warning)])
-  })
-
-  it.each([
+    'ALTER TABLE teams ADD boss int REFERENCES teams',
+    'CREATE TABLE t (team int REFERENCES teams ON DELETE CASCADE)',
+    'CREATE TABLE t (id int UNIQUE DEFERRABLE)',
     'DO $$ BEGIN END $$',
     'CREATE EXTENSION postgis',
     'CREATE MATERIALIZED VIEW v AS SELECT 1',

@@ -130,18 +130,30 @@ function writeTime(call: Call, format: string): string {
 }
 
 /** DuckDB's `strptime` reads these parts as PostgreSQL does, or fails. */
-const PARSED_ALIKE = /^(?:%-?[YmdHMSbBIp]|[^%]*)$/
+const PARSED_ALIKE = /^(?:%-?[YymdHMSbBIpaAgf]|[^%]*|%%)$/
 
 function readTime(call: Call, format: string): string {
   const parts = Array.from(format.matchAll(TOKEN), (token) => {
     const code = codeOf(token) ?? READ_CODES[token[2]?.toUpperCase() ?? '']
-    if (code === undefined) throw unsupportedPattern(call, token[0])
+    if (code === undefined || !PARSED_ALIKE.test(code)) throw unsupportedPattern(call, token[0])
     return code
   })
-  const isAlike = parts.every((each) => PARSED_ALIKE.test(each)) && parts.includes('%Y')
-  if (!isAlike || parts.includes('%I') !== parts.includes('%p'))
-    call.context.mayDiffer(`DuckDB fills in short years, fractions and missing fields otherwise`)
-  return castAs(`strptime(${call.args[0].sql}, ${sqlString(parts.join(''))})`, call.result).sql
+  const has = (codes: string): boolean =>
+    parts.some((each) => new RegExp(`^%-?[${codes}]$`).test(each))
+  if (has('p') && !has('I')) throw unsupportedPattern(call, 'AM')
+  // PostgreSQL assumes the morning and the year 1 BC, which has the calendar of the year 2000.
+  const [morning, year] = [has('I') && !has('p'), !has('Yy')]
+  const start = (am: string, leap: string): string => (morning ? am : '') + (year ? leap : '')
+  const [given, added] = [call.args[0].sql, start('AM|', '2000|')]
+  const text = added === '' ? given : `'${added}' || ${given}`
+  const read = `strptime(${text}, ${sqlString(start('%p|', '%Y|') + parts.join(''))})`
+  // DuckDB takes the year 69 for 1969.
+  const template = has('y')
+    ? `if(${part('year')} = 1969, $1 + to_years(100), $1)`
+    : year
+      ? '$1 - to_years(2000)'
+      : '$1'
+  return castAs(fill(template, read), call.result).sql
 }
 
 export const TIME_FORMAT_RULES: Rules = {
