@@ -319,7 +319,7 @@ function orphans(key: ForeignKey, checked: CheckedRows = {}): string {
 }
 
 /** An error's message, and the end of its detail. */
-type Wording = readonly [message: string, detail: string]
+type Wording = readonly [message: string, detail: string, columns?: readonly string[]]
 
 function missingParent({ table, constraint, reference }: ForeignKey): Wording {
   return [
@@ -335,15 +335,16 @@ function parentCheck(key: ForeignKey, event: string, action: string, rows?: Chec
     : `update or delete on table "${reference.table.name}" violates foreign key constraint "${constraint.name}" on table "${table.name}"`
   return check(
     key,
-    [message, `is still referenced from table "${table.name}"`],
+    [message, `is still referenced from table "${table.name}"`, reference.columns],
     action === 'a',
     rows,
   )
 }
 
-function failure({ constraint }: ForeignKey, [message, detail]: Wording): string {
+function failure({ constraint }: ForeignKey, wording: Wording): string {
+  const [message, detail, shown = constraint.columns] = wording
   const values = constraint.columns.map((name) => `child_row.${sqlIdentifier(name)}`).join(', ')
-  const start = sqlString(`${message}\nKey (${constraint.columns.join(', ')})=(`)
+  const start = sqlString(`${message}\nKey (${shown.join(', ')})=(`)
   return `error(${start} || concat_ws(', ', ${values}) || ${sqlString(`) ${detail}.`)})`
 }
 

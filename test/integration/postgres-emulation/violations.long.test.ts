@@ -39,8 +39,7 @@ async function expectViolation(sql: string, fields: object, hasDetail = true): P
   expect.soft(wordings[0], sql).toEqual(wordings.at(-1))
 }
 
-// This comes first: the later tables select PostgreSQL's rules.
-describe("under DuckDB's rules", () => {
+describe('constraints without names', () => {
   it.each(WORDS.map((word) => word.toLowerCase()))('names constraints of %s', async (word) => {
     const [parent, child, id, up] = ['p', 'c', 'id', 'up'].map((end) => sqlIdentifier(word + end))
     await define(`CREATE TABLE ${parent} (${id} int PRIMARY KEY CHECK (${id} > 0));
@@ -57,7 +56,7 @@ describe("under DuckDB's rules", () => {
   })
 })
 
-describe("under PostgreSQL's rules", () => {
+describe('constraints with names', () => {
   it.each(WORDS)('names constraints of %s', async (word) => {
     const name = (end: string): string => sqlIdentifier(`${word} ${end}`)
     const named = (end: string): string => `CONSTRAINT ${name(end)}`
