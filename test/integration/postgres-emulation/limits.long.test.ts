@@ -61,11 +61,11 @@ it('applies statement_timeout to each fetch, and not to the pause between two', 
   })
 })
 
-it('refuses a list of values that could not be cancelled, and names a way that works', async () => {
+it('refuses a list of values that could not be cancelled, and takes it as a text', async () => {
   const session = await at(primary)
   const ids = String(Array.from({ length: 750_000 }, (_, id) => id))
   const refusal = await session.ask(`SELECT 1 WHERE 7 IN (${ids})`)
-  expect(refusal).toMatchObject({ code: '54000', message: expect.stringContaining('200000') })
+  expect(refusal).toMatchObject({ code: '0A000', message: expect.stringContaining('too long') })
   const asText = `SELECT 1 WHERE 7 IN (SELECT unnest(string_to_array('${ids}', ','))::bigint)`
   expect((await session.require(asText)).rows).toEqual([['1']])
 })
