@@ -8,7 +8,7 @@ export type TypeNotes = Pick<ColumnNotes, 'declared' | 'isQuotient' | 'hasAsciiC
 
 /** The items of the first list look like `2:varchar(20)[]:C`, and those of the second like `3`. */
 const LISTS = /(?:\) AS "typed columns ([^"]+)")?(?:\) AS "numeric columns ([\d ]+)")?;?$/
-const ITEM = /(\d+):([a-z]*)(?:\((\d+)\))?(\[\])?(:C)?/g
+const ITEM = /\b(\d{1,5}):([a-z]*)(?:\((\d+)\))?(\[\])?(:C)?/g
 
 export function withViewNotes(query: string, columns: readonly TypeNotes[]): string {
   const types = columns.flatMap(({ declared, hasAsciiCase }, at) => {

@@ -6,7 +6,7 @@ import { toListText } from '../../catalog/rewriting/operators.ts'
 import { UNBOUNDED_NUMERIC } from '../../encoding/literals.ts'
 import { type Fields, listOf, namesOf, unwrap } from '../syntax/syntax-tree.ts'
 import { COLLATION_HINT, isOfLanguage } from '../typed/collations.ts'
-import { type Draft, unsupported } from './draft.ts'
+import { unsupported } from './draft.ts'
 import {
   assignedSql,
   fittedSql,

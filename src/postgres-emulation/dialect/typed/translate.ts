@@ -113,8 +113,8 @@ export function beginTranslation(
     correlated: new Set(),
     notes: [],
     hasWideColumn: false,
-    differs: (message, hint = GENERAL_HINT) => void findings.differences.push({ message, hint }),
-    warns: (warning) => void findings.warnings.set(warning.message, warning),
+    differs: (message, hint = GENERAL_HINT) => findings.differences.push({ message, hint }),
+    warns: (warning) => findings.warnings.set(warning.message, warning),
     expression: translateExpression,
     query: translateQuery,
   }

@@ -58,7 +58,7 @@ function pointerOf(keys: readonly string[]): string {
 }
 
 function field(call: Call): Value {
-  const [json, key] = call.args
+  const [, key] = call.args
   const constant = key.constant?.text
   if (/^\$[.[]/.test(constant ?? ''))
     call.context.differs(

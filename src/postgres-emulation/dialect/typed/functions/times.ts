@@ -188,7 +188,8 @@ export const TIME_RULES: Rules = {
   'extract date_part': extract,
   'date_trunc (text,(timestamp(tz)?|interval))': truncate,
   'timezone (text,timestamp(tz)?)': atZone,
-  'timezone (interval,timestamp(tz)?)': ({ args: [ahead, time] }) => atOffset(ahead.sql, time),
+  'timezone (interval,timestamp(tz)?)': ({ args: [ahead, time] }) =>
+    atOffset(`date_trunc('second', ${ahead.sql})`, time),
   'isfinite (date|timestamp.*)': SAME,
   'now transaction_timestamp': SAME,
   clock_timestamp: CLOCK,
