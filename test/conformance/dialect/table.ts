@@ -15,6 +15,7 @@ values on both, runs each function with an alias and through a view, and writes 
 
 The tables show the types of the arguments that are refused. With \\*, that holds only for some
 values, such as infinities or certain patterns. All other signatures get PostgreSQL's answers.
+\`json_each\` and its relatives are translated in \`FROM\` only.
 `
 
 const code = (text: string): string => `\`${text}\``
