@@ -48,7 +48,8 @@ const CELL_LENGTH_MAX = 100
 const EXAMPLES_MAX = 16
 /** Words after numbers may all differ, as the names of streets do. */
 const TALLIES_MAX = 256
-const DIGITS = /^-?[1-9]\d*$/
+/** Spares the most common numbers the search for a date. */
+const NO_DATE = /^-?\d+$|^\+|[\p{Sc}%]/u
 /** These sort and compare rightly as text, as other codes do. */
 const PERIOD_CODE = /^\d{4}[-/M]\d\d$|Q\d/
 /** A leading zero, a phone number, a long postal code, or a time with more digits than a type keeps. */
@@ -62,7 +63,7 @@ export function readingsOf(cell: string, settings: TableSettings): CellReading[]
   if (!/\p{Nd}/u.test(cell)) return []
   const { decimal, dateFormat = '', convertText = false } = settings
   const plain = tidied(cell)
-  const dates = DIGITS.test(plain) ? [] : dateReadings(plain, dateOrder(dateFormat))
+  const dates = NO_DATE.test(plain) ? [] : dateReadings(plain, dateOrder(dateFormat))
   const isCode = dates.length > 0 && !convertText && PERIOD_CODE.test(plain)
   const marked = isCode ? dates.map((date) => ({ ...date, mayBeCode: true })) : dates
   return [...marked, ...numberReadings(plain, decimal)]
@@ -89,7 +90,7 @@ export function countCell(
   counts.rows.all += rows
   if (first === undefined) countMisfit(counts, cell.slice(0, CELL_LENGTH_MAX), rows)
   else if (first.kind !== 'numbers') counts.rows.dates += rows
-  else if (first.unit !== '' && isMoney(cell)) counts.rows.money += rows
+  else if (first.unit && isMoney(first.unit)) counts.rows.money += rows
   for (const [key, reading] of new Map(readings.map((one) => [keyOf(one), one]))) {
     if (key in counts.tallies || Object.keys(counts.tallies).length < TALLIES_MAX)
       countReading((counts.tallies[key] ??= newTally(reading)), reading, cell, rows)

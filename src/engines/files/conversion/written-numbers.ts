@@ -54,7 +54,7 @@ export function numberReadings(cell: string, decimal?: DecimalSign): CellReading
     if (whole === undefined || whole.includes(variant)) return []
     const value =
       minus + (whole.replaceAll(/\D/g, '') || '0') + (fraction === undefined ? '' : `.${fraction}`)
-    return [{ kind: 'numbers', unit, variant, value, mayBeCode: !isMoney(cell) && CODE.test(cell) }]
+    return [{ kind: 'numbers', unit, variant, value, mayBeCode: CODE.test(cell) && !isMoney(cell) }]
   })
 }
 
