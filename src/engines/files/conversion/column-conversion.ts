@@ -40,6 +40,8 @@ export interface ColumnCounts {
   readonly misfits: string[]
   readonly codes: string[]
   hasSureCode: boolean
+  /** Those of the last date. The next one tries them first, because all languages take long. */
+  languages: readonly string[]
   /** For two keys with a line break between them, a cell to which they give different values. */
   readonly rivals: Record<string, string>
 }
@@ -57,13 +59,17 @@ const SURE_CODE = /^0\d[\w -]*$|^\+[\d ]{7,}$|^\d{3,}-\d{4}$|:\d\d\.\d{7}/
 /** Such as `A/5 21171`, `12b`, `10-19` and `1.2.3`. */
 const CODE = /^\p{Lu}\P{Ll}*\d|^\d+ ?[a-dA-D]$|^\(?\d+(?:\)? ?-\d+|(?:[ ./)-]+\d+){2,})$/u
 
-export function readingsOf(cell: string, settings: TableSettings): CellReading[] {
+export function readingsOf(
+  cell: string,
+  settings: TableSettings,
+  languages: readonly string[] = [],
+): CellReading[] {
   if (cell.length > CELL_LENGTH_MAX) return []
   if (/^(?:true|false)$/i.test(cell)) return [{ kind: 'booleans', variant: '', value: cell }]
   if (!/\p{Nd}/u.test(cell)) return []
   const { decimal, dateFormat = '', convertText = false } = settings
   const plain = tidied(cell)
-  const dates = NO_DATE.test(plain) ? [] : dateReadings(plain, dateOrder(dateFormat))
+  const dates = NO_DATE.test(plain) ? [] : dateReadings(plain, dateOrder(dateFormat), languages)
   const isCode = dates.length > 0 && !convertText && PERIOD_CODE.test(plain)
   const marked = isCode ? dates.map((date) => ({ ...date, mayBeCode: true })) : dates
   return [...marked, ...numberReadings(plain, decimal)]
@@ -71,7 +77,16 @@ export function readingsOf(cell: string, settings: TableSettings): CellReading[]
 
 export function noCounts(): ColumnCounts {
   const rows = { all: 0, dates: 0, money: 0, misfits: 0, codes: 0 }
-  return { rows, marks: [], tallies: {}, misfits: [], codes: [], hasSureCode: false, rivals: {} }
+  return {
+    rows,
+    marks: [],
+    tallies: {},
+    misfits: [],
+    codes: [],
+    hasSureCode: false,
+    languages: [],
+    rivals: {},
+  }
 }
 
 /** Counts a cell that stands in so many rows, and returns its readings. */
@@ -85,12 +100,16 @@ export function countCell(
     if (!counts.marks.includes(cell.trim())) counts.marks.push(cell.trim())
     return []
   }
-  const readings = readingsOf(cell, settings)
+  const likely = readingsOf(cell, settings, counts.languages)
+  const readings =
+    likely.length > 0 || counts.languages.length === 0 ? likely : readingsOf(cell, settings)
   const [first] = readings
   counts.rows.all += rows
   if (first === undefined) countMisfit(counts, cell.slice(0, CELL_LENGTH_MAX), rows)
-  else if (first.kind !== 'numbers') counts.rows.dates += rows
-  else if (first.unit && isMoney(first.unit)) counts.rows.money += rows
+  else if (first.kind !== 'numbers') {
+    counts.rows.dates += rows
+    counts.languages = readings.map(({ variant }) => variant.split('/', 1)[0] ?? '')
+  } else if (first.unit && isMoney(first.unit)) counts.rows.money += rows
   for (const [key, reading] of new Map(readings.map((one) => [keyOf(one), one]))) {
     if (key in counts.tallies || Object.keys(counts.tallies).length < TALLIES_MAX)
       countReading((counts.tallies[key] ??= newTally(reading)), reading, cell, rows)

@@ -64,7 +64,7 @@ export async function countColumn(
 ): Promise<void> {
   const cell = sqlIdentifier(name)
   const sql = `SELECT to_json(list_value(${cell}))::VARCHAR, count(*)::VARCHAR FROM ${target}
-    WHERE ${cell} IS NOT NULL GROUP BY ${cell} ORDER BY ${cell}`
+    WHERE ${cell} IS NOT NULL GROUP BY ${cell} ORDER BY hash(${cell}), ${cell}`
   await appendFile(valuesPath(scratchDir, at), '')
   for await (const chunk of streamStrings(connection, sql)) {
     signal.throwIfAborted()

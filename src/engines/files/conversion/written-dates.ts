@@ -15,8 +15,11 @@ const PERIODS = [
 
 type Groups = Readonly<Record<string, string | undefined>>
 
-/** @param order the order of day, month and year that the settings give, such as `dmy` */
-export function dateReadings(cell: string, order: string): CellReading[] {
+/**
+ * @param order the order of day, month and year that the settings give, such as `dmy`
+ * @param among the only languages to try, if there are any
+ */
+export function dateReadings(cell: string, order: string, among: readonly string[]): CellReading[] {
   for (const pattern of PERIODS) {
     const period = pattern.exec(cell)?.groups
     if (period !== undefined) return periodReadings(period)
@@ -33,6 +36,7 @@ export function dateReadings(cell: string, order: string): CellReading[] {
   const words = wordsOf(rest)
   const languages = words[0] === undefined ? [''] : [...meaningsOf(words[0]).keys()]
   return languages.flatMap((language) => {
+    if (among.length > 0 && !among.includes(language)) return []
     const meanings = words.flatMap((word) => meaningsOf(word).get(language) ?? [])
     const hasHalf = clock?.half !== undefined || meanings.some(isHalfOfDay)
     if (hasHalf && clock === undefined) return []
