@@ -9,7 +9,10 @@ const WORD = String.raw`(?:grand |sub-?|sous-|zwischen)?(?:${STEMS})(?!\p{L})`
 const STEM = new RegExp(STEMS, 'i')
 const TOTAL = new RegExp(String.raw`^[^\p{L}\d]*${WORD}`, 'iu')
 const ANYWHERE = new RegExp(String.raw`(?<!\p{L})${WORD}`, 'iu')
-const ONLY = new RegExp(String.raw`^[^\p{L}\d]*${WORD}(?: g[e\u00e9]n[e\u00e9]ral| geral)?[^\p{L}\d]*$`, 'iu')
+const ONLY = new RegExp(
+  String.raw`^[^\p{L}\d]*${WORD}(?: g[e\u00e9]n[e\u00e9]ral| geral)?[^\p{L}\d]*$`,
+  'iu',
+)
 const CELL_END = /[,;|\t\r\n]/
 const LABEL_LENGTH_MAX = 200
 const LABEL_BYTES = 16
