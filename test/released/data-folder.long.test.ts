@@ -642,13 +642,10 @@ describe('the data folder of 0.7.0, whose node was killed', () => {
     expect(await node.rows('products', reviews)).toEqual([{ reviews: '(340 reviews)' }])
   })
 
-  it.each([
-    ["SELECT margin FROM converted WHERE name = 'Desk'", { margin: '#DIV/0!' }, 'margin'],
-    ['SELECT max(day) AS day FROM sold', { day: 'Sep 28, 2019' }, 'day'],
-  ])('warns of the text in %s', async (sql, row, column) => {
-    const result = await node.query('products', sql)
-    expect(await collect(result.rows())).toEqual([row])
-    expect(result.warnings).toMatchObject([{ column }])
+  it('converts dates without a setting, and refuses a column with #DIV/0! among numbers', async () => {
+    const days = 'SELECT count(*)::INTEGER AS n FROM sold WHERE day = make_date(2019, 9, 28)'
+    expect(await node.rows('products', days)).toEqual([{ n: 1 }])
+    await expect(node.rows('products', 'SELECT margin FROM converted')).rejects.toThrow('#DIV/0!')
   })
 
   it('runs with the saved pingInterval', async () => {

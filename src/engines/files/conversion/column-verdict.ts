@@ -130,10 +130,11 @@ function areCodes({ rows, misfits, codes, hasSureCode }: ColumnCounts, tally: Ta
   if (tally.example.kind !== 'numbers')
     return hasSureCode && misfits.every((cell) => cell.includes(':'))
   if (!tally.areBare) return false
-  const areMany = codes.length > 1 && rows.codes >= rows.all * CODES_SHARE_MIN
+  const areLettered = misfits.every((cell) => /^\d+[a-d]$/i.test(cell))
+  const areMany = codes.length > 1 && (areLettered || rows.codes >= rows.all * CODES_SHARE_MIN)
   const isLikeThem = (cell: string): boolean =>
     hasOneLength(tally)
-      ? /^(?=.*\d)[\w/ .-]+$/.test(cell)
+      ? /^(?=.*\d)[\w/ .()+-]+$/.test(cell)
       : tally.whole === 1 && /^\d\+$/.test(cell)
   return hasSureCode || areMany || misfits.some(isLikeThem)
 }

@@ -22,13 +22,13 @@ const YEARS_AHEAD_MAX = 10
 export async function strayRowNotices(
   columns: readonly TableColumn[],
   strays: ReadonlyMap<string, readonly string[]>,
-  { connection, target }: ReadContext,
+  { connection, target, settings }: ReadContext,
 ): Promise<TableNotice[]> {
   const words = [...strays].flatMap(([name, cells]) => {
     const [cell, titles] = [sqlIdentifier(name), cells.filter((one) => !NO_TITLE.test(one))]
     return titles.length === 0 ? [] : `CASE WHEN ${isOneOf(cell, titles)} THEN ${cell} END`
   })
-  if (words.length === 0) return []
+  if (words.length === 0 || settings.accept?.includes('stray-text') === true) return []
   const lacksValues = columns.flatMap(({ name, type }) => {
     if (VALUE_TYPE.test(type)) return `${sqlIdentifier(name)} IS NULL`
     return strays.has(name)

@@ -7,6 +7,7 @@ import { readFailure } from '../../duckdb/sql-error.ts'
 import { writeCleanCopy } from './clean-copy.ts'
 import { mergeEvidence } from '../columns/column-evidence.ts'
 import { cellNames, csvSource } from './csv-reader.ts'
+import { DIRECT_BYTES_MIN } from './direct-read.ts'
 import { addEmptyCells } from './empty-cells.ts'
 import { findEvidence } from '../columns/find-evidence.ts'
 import { isUndecodable } from '../file-encoding.ts'
@@ -25,6 +26,7 @@ import {
 import { isSameLayout, resumeText, storedLayout, type TextResume } from './text-resume.ts'
 import type { TextSource } from './text-source.ts'
 import { insertRows, planTable } from './text-table.ts'
+import { STEM } from './total-row.ts'
 import { cellFormats } from '../columns/typed-columns.ts'
 import type { AppendFile, ReadContext, ReadTable, SourceFile } from '../types.ts'
 
@@ -117,10 +119,12 @@ async function readLines(
   const { connection, settings, signal } = context
   const range = { encoding: state.encoding, start: state.bytes, end: bytes.size, isStrict: true }
   const refused = state.isLayoutFinal ? quotingSigns(layout, settings) : null
-  let changesQuoting = false as boolean
+  let needsAllRows = false as boolean
   async function* chunks(): AsyncGenerator<TextChunk> {
     for await (const chunk of readChunks(bytes, range, signal)) {
-      changesQuoting ||= refused?.test(chunk.text) === true
+      needsAllRows ||= refused?.test(chunk.text) === true
+      // In a short text, a copy that reads it anew would find a total with any label.
+      needsAllRows ||= bytes.size < DIRECT_BYTES_MIN && STEM.test(chunk.text)
       yield chunk
     }
   }
@@ -128,9 +132,9 @@ async function readLines(
     const firstLine = (layout.skipLines ?? 0) + 1
     const copy = await writeCleanCopy(chunks(), firstLine, layout, context)
     const { text, lines, canResume } = copy
-    if (copy.needsAllRows) return null
+    if (needsAllRows || copy.needsAllRows) return null
     const emptyCells = addEmptyCells(state.emptyCells, copy.emptyCells)
-    if (changesQuoting || !canResume || !lines.isEmpty || emptyCells === null) return null
+    if (!canResume || !lines.isEmpty || emptyCells === null) return null
     const sql = csvSource(text, emptyCells)
     const cells = cellNames(layout.width)
     return {

@@ -15,7 +15,7 @@ import {
   type Tally,
 } from './amounts.ts'
 import { judgeLabelled, type LabelledRow, type Totals } from './labelled-totals.ts'
-import { hasTotalWord, isOnlyTotal } from './total-row.ts'
+import { hasTotalWord, isOnlyTotal, isSummary } from './total-row.ts'
 
 type Cells = ReadonlyArray<string | null | undefined>
 
@@ -53,6 +53,8 @@ export class ColumnSums {
   readonly #labelled: LabelledRow[] = []
   /** The first such row beyond the limit. */
   #unjudged: number | undefined
+  /** For each row such as `Average`, the line of the labelled row that it follows. */
+  readonly #summaries = new Map<number, number>()
   #rowsAbove = 0
   #first: Row | null = null
   /** It is not yet part of the sums. */
@@ -60,6 +62,9 @@ export class ColumnSums {
 
   add(cells: Cells, line: number): void {
     if (this.#last !== null) this.#addAbove(this.#last)
+    const above = this.#last?.line ?? 0
+    const total = this.#labelled.at(-1)?.line === above ? above : this.#summaries.get(above)
+    if (total !== undefined && cells.some(isSummary)) this.#summaries.set(line, total)
     this.#last = { cells, line }
     this.#first ??= this.#last
   }
@@ -75,7 +80,9 @@ export class ColumnSums {
     const [endsWithTotal, mayEndWithTotal] = [this.#addsUp(last), this.#mayAddUp(last)]
     this.#addAbove(last)
     const unlabelled = this.#columns.map((column) => column.unlabelled)
-    const { sure, doubted } = judgeLabelled(this.#labelled, unlabelled, this.#rowsAbove)
+    const { sure: sums, doubted } = judgeLabelled(this.#labelled, unlabelled, this.#rowsAbove)
+    const summaries = [...this.#summaries].filter(([, total]) => sums.includes(total))
+    const sure = [...sums, ...summaries.map(([line]) => line)].sort((a, b) => a - b)
     const others = [
       ...(this.#startsWithTotal(first) ? [first.line] : []),
       ...(endsWithTotal && !isEndSet ? [last.line] : []),

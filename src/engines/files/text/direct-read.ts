@@ -16,7 +16,7 @@ import { countTotalCells } from './total-row.ts'
 import type { LineCensus, TextSurvey } from './text-survey.ts'
 
 /** A shorter text is always copied, which takes a few milliseconds. */
-const DIRECT_BYTES_MIN = 2 ** 19
+export const DIRECT_BYTES_MIN = 2 ** 19
 const TAIL_STARTS_MAX = 8
 
 /** Returns null if the text needs a copy. */

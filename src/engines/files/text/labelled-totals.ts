@@ -73,9 +73,23 @@ export function judgeLabelled(rows: readonly LabelledRow[], all: Tallies, count:
   const isCategory =
     sure.length >= Math.max(CATEGORY_ROWS_MIN, count * CATEGORY_SHARE_MIN) &&
     sure.every(({ isFull }) => isFull)
-  const lines = new Set(isCategory ? [] : sure.map(({ line }) => line))
-  const doubted = rows.filter((row, at) => !lines.has(row.line) && (row.isPlain || addsUp(row, at)))
+  // A firm or a category named Total can equal the one row beside it.
+  const isChance = (row: LabelledRow, at = rows.indexOf(row)): boolean =>
+    row.isFull && digits[at] !== 0 && digitsOf(row, at, 2) + equalDigits(row, [], all, 1) === 0
+  const areChance = sure.every((row) => isChance(row))
+  const lines = new Set(isCategory || areChance ? [] : sure.map(({ line }) => line))
+  const mayBeTotal = (row: LabelledRow, at: number): boolean =>
+    row.isPlain || addsUp(row, at) || nearsSum(row, all)
+  const doubted = rows.filter((row, at) => !lines.has(row.line) && mayBeTotal(row, at))
   return { sure: [...lines], doubted: doubted.map(({ line }) => line) }
+}
+
+/** Whether a number is within a twentieth of its column's sum, as an outdated total is. */
+function nearsSum({ numbers }: LabelledRow, all: Tallies): boolean {
+  return numbers.some(([column, number]) => {
+    const { sums, summands } = all[column] ?? NO_NUMBERS
+    return summands > 2 && number.some((value, at) => Math.abs((sums[at] ?? 0) / value - 1) < 0.05)
+  })
 }
 
 /** Counts the digits in which a row adds up the rows between two places; 0 if they are too few. */

@@ -22,11 +22,11 @@ const WORDINGS = {
     nextStep: 'Set skip of the table to the number of lines above its header, or to 0.',
   },
   'line-of-units': {
-    finding: 'may be the units of the columns, and is not read as a row',
+    finding: 'may be units or a second line of the header, not a row',
     nextStep: 'Delete the line, or set header of the table to true if it is a row.',
   },
   'assumed-header': {
-    finding: 'read as the header, but may be a row',
+    finding: 'may be the header, or a row',
     nextStep: 'Set header of the table to true or false.',
   },
   'assumed-no-header': {
@@ -112,7 +112,7 @@ const WORDINGS = {
   },
   'second-table': {
     finding: 'may be a row, or the header of another table',
-    nextStep: 'Give that table a file of its own, or set footer of the table to leave it out.',
+    nextStep: 'Give each table its own file or sheet, or set skip or footer to leave one out.',
   },
   'new-header': { finding: 'read as the header of the rows below it', nextStep: null },
   remark: {
@@ -188,12 +188,12 @@ export class LineNotices {
     return this.#ranges.size === 0
   }
 
-  notices(file: string): TableNotice[] {
+  notices(file: string, noun = 'Line'): TableNotice[] {
     return [...this.#ranges].flatMap(([key, ranges]) => {
       const { kind = key, finding, nextStep, isHarmless, isExample }: Wording = WORDINGS[key]
       return ranges.map((range) => ({
         kind,
-        message: `${rangeName(range)}${isExample ? ', for one' : ''}: ${finding}.`,
+        message: `${rangeName(range, noun)}${isExample ? ', for one' : ''}: ${finding}.`,
         nextStep,
         file,
         line: isExample ? null : range.first,
@@ -204,7 +204,7 @@ export class LineNotices {
   }
 }
 
-function rangeName({ first, last, count }: LineRange): string {
-  if (first === last) return `Line ${first}`
-  return `${count > last - first ? 'Lines' : `${count} of the lines`} ${first} to ${last}`
+function rangeName({ first, last, count }: LineRange, noun: string): string {
+  if (first === last) return `${noun} ${first}`
+  return `${count > last - first ? noun : `${count} of the ${noun.toLowerCase()}`}s ${first} to ${last}`
 }

@@ -2,8 +2,11 @@
 import { isMisfit, type RowFormats } from './row-formats.ts'
 import type { TextRecord } from './text-records.ts'
 
-const COMMENT = /^(?:#|--|\/\/|```)/
+const COMMENT = /^(?:#|--|\/\/|```|___|===)/
 const NOTE = /^(?:[*†©(]|(?:sources?|notes?|quelle|hinweis|fuente|fonte|nota|bron)\b.*:)/i
+
+/** The first cell of a row whose other values are missing could be this text. */
+export const NAME = /^\p{Lu}\p{Ll}[\p{L}'-]*(?: \p{Lu}[\p{L}'.-]*){0,2}$/u
 
 export function isComment({ cells: [first = ''], quotes }: TextRecord): boolean {
   return quotes === 'none' && COMMENT.test(first)

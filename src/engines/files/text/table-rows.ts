@@ -9,7 +9,7 @@ import { ColumnSums } from './column-sums.ts'
 import type { EmptyCells } from './empty-cells.ts'
 import type { TextLayout } from './layout.ts'
 import type { LineKind, LineNotices, LineRange } from './line-notices.ts'
-import { isComment, mayBeRemark } from './remarks.ts'
+import { isComment, mayBeRemark, NAME } from './remarks.ts'
 import { isMisfit } from './row-formats.ts'
 import { resemblesHeader } from './second-header.ts'
 import { hasNamesOf, withoutByteOrderMark } from './table-start.ts'
@@ -336,7 +336,11 @@ export class TableRows {
    * The lines are rows if the column has nulls elsewhere, or if no other row is.
    */
   #end(): void {
-    for (const { record } of this.#remarks) this.#note('remark', record)
+    const { formats } = this.#layout
+    const mayBeRow = ({ record: { cells } }: Placed): boolean =>
+      cells.length === formats.length && formats[0] === null && NAME.test(cells[0] ?? '')
+    const kind = this.#remarks.every(mayBeRow) ? 'total-row' : 'remark'
+    for (const { record } of this.#remarks) this.#note(kind, record)
     this.#isEndOpen = this.#remarks.length + this.#leftOut.size > 0
     if (this.#layout.width > 1 && !keepsTotals(this.#settings)) this.#noteTotals()
     const valueless = this.#valueless

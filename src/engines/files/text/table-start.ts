@@ -5,6 +5,7 @@
 import type { TableSettings } from '../../file-tables.ts'
 import type { LineFinding } from './line-notices.ts'
 import { findFormats, hasValue, isMisfit, type RowFormats } from './row-formats.ts'
+import { countsYears } from './second-header.ts'
 import type { TextRecord } from './text-records.ts'
 import { countTextTitles, judgeHeader } from '../header/header-evidence.ts'
 
@@ -45,6 +46,9 @@ export function findTableStart(
   const findings = records
     .slice(0, position)
     .map(({ line, lastLine }): LineFinding => ({ kind: 'line-above-table', line, lastLine }))
+  const above = records.slice(0, position).filter(({ cells }) => filledCells(cells) > 1)
+  if (above.length > 2 && hasCertainHeader(above))
+    findings.push({ kind: 'second-table', line: record.line })
   if (verdict === 'maybe-header' || verdict === 'maybe-row')
     findings.push({ kind: hasHeader ? 'assumed-header' : 'assumed-no-header', line: record.line })
   if (!hasHeader) return { header: null, first: position, findings }
@@ -247,9 +251,10 @@ function stepsOf(numbers: readonly string[]): number[] {
   return numbers.slice(1).map((number, index) => Number(number) - Number(numbers[index]))
 }
 
-/** Whether a record is a row of units, such as `,kg,€`, between the header and the data. */
+/** Whether a record is a row of units or years, such as `,kg,€`, between the header and the data. */
 function isUnits({ cells }: TextRecord, below: readonly TextRecord[]): boolean {
   const isUnit = (cell: string): boolean => hasValue(cell) && /^[^0-9]{1,12}$/.test(cell)
+  if (cells[0] === '' && below[0]?.cells[0] && countsYears(cells, below[0].cells)) return true
   if (below.length < 2 || cells[0] !== '' || !cells.every((cell) => cell === '' || isUnit(cell)))
     return false
   const formats = findFormats(below, cells.length)

@@ -2,17 +2,18 @@
 import type { TableSettings } from '../../file-tables.ts'
 import type { TextRecord } from './text-records.ts'
 
-const STEMS = `tota(?:ls?|le|al|lt)|sum(?:me|m?a)?|(?:ins)?gesamt(?:summe|ergebnis)?|somme|razem|celkem|\
+const STEMS = `tota(?:ls?|le|al|lt)|sum(?:me|m?a)?|(?:ins)?gesamt(?:summe|ergebnis|betrag)?|somme|razem|celkem|\
 toplam|yhteensä|összesen|итого|всего|[合総总總小][計计]|합계`
 const WORD = String.raw`(?:grand |sub-?|sous-|zwischen)?(?:${STEMS})(?!\p{L})`
 /** Passes over most cells several times as fast as `ANYWHERE`. */
-const STEM = new RegExp(STEMS, 'i')
+export const STEM = new RegExp(STEMS, 'i')
 const TOTAL = new RegExp(String.raw`^[^\p{L}\d]*${WORD}`, 'iu')
 const ANYWHERE = new RegExp(String.raw`(?<!\p{L})${WORD}`, 'iu')
 const ONLY = new RegExp(
   String.raw`^[^\p{L}\d]*${WORD}(?: g[e\u00e9]n[e\u00e9]ral| geral)?[^\p{L}\d]*$`,
   'iu',
 )
+const SUMMARY = /^ *(?:average|avg|mean|median|count|m(?:in|ax)(?:imum)?|net)\W*$/i
 const CELL_END = /[,;|\t\r\n]/
 const LABEL_LENGTH_MAX = 200
 const LABEL_BYTES = 16
@@ -32,7 +33,12 @@ export function isOnlyTotal(cell: string): boolean {
   return ONLY.test(cell)
 }
 
-/** Counts such cells in the most common spellings, almost as fast as the bytes are read. */
+/** Whether a cell names another figure about all rows. It is one only right below a total. */
+export function isSummary(cell: string | null | undefined): boolean {
+  return SUMMARY.test(cell ?? '')
+}
+
+/** Counts the cells that are only a word for a sum, in the most common spellings. */
 export function countTotalCells(bytes: Buffer): number {
   let count = 0
   for (const part of ['otal', 'OTAL', 'umme'])

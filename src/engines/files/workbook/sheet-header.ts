@@ -46,6 +46,13 @@ export function findSheetStart(
   return { titles, hasHeader: spelling !== 'values', isCertain: spelling === 'names' }
 }
 
+/** Whether titles are a table themselves: names above at least two rows that end with numbers. */
+export function isTable(titles: readonly SheetRow[]): boolean {
+  const [names, ...rows] = titles.map(({ cells }) => cells).filter((cells) => cells.length > 1)
+  const haveNumbers = rows.every((cells) => familyOf(cells.at(-1) as Cell) === 'number')
+  return rows.length > 1 && haveNumbers && names?.every(({ kind }) => kind === 'text') === true
+}
+
 function countTitlesOfTexts(rows: readonly SheetRow[]): number {
   const titles = countTextTitles(asTexts(rows))
   return rows[titles]?.cells.every(({ kind }) => kind === 'text') === true ? titles : 0

@@ -2,12 +2,14 @@
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { columnNames } from '../columns/column-names.ts'
 import { ColumnSums } from '../text/column-sums.ts'
-import { resemblesHeader } from '../text/second-header.ts'
+import { LineNotices } from '../text/line-notices.ts'
+import { NAME } from '../text/remarks.ts'
+import { countsYears, resemblesHeader } from '../text/second-header.ts'
 import { keepsTotals } from '../text/total-row.ts'
 import { type CellRange, cellReference, type SheetRow } from './cells.ts'
 import { cellTallies, type ColumnTally, countCell } from './column-tally.ts'
 import { mayBeFootnote, mayBeHeader, mayBeTotal, type RowsAbove } from './sheet-end.ts'
-import { findSheetStart, FIRST_ROWS } from './sheet-header.ts'
+import { findSheetStart, FIRST_ROWS, isTable } from './sheet-header.ts'
 
 export interface SheetColumn {
   readonly name: string
@@ -26,8 +28,8 @@ export interface SurveyedSheet {
 const FOOTNOTES_MAX = 10
 /** Only so many ranges of merged cells are compared with the table. */
 const MERGED_MAX = 10_000
-/** Maximum number of rows of each kind that get a notice of their own. */
-const NAMED_ROWS_MAX = 10
+/** A possible header is compared with so many first rows. */
+const COMPARED_ROWS = 10
 
 export class SheetSurvey {
   readonly #file: string
@@ -45,10 +47,10 @@ export class SheetSurvey {
   #footnotes: SheetRow[] = []
   readonly #leftOut: ReadonlySet<number>
   readonly #firstRows: SheetRow[] = []
-  #hasSecondHeader = false
   readonly #tallies = new Map<number, ColumnTally>()
   readonly #sums = new ColumnSums()
   readonly #notices: TableNotice[] = []
+  readonly #lines = new LineNotices()
 
   /**
    * @param file the name of the workbook and the sheet, for notices
@@ -92,21 +94,13 @@ export class SheetSurvey {
     const { header, skip } = this.#settings
     const sample = rows.slice(0, FIRST_ROWS)
     const { titles, hasHeader, isCertain } = findSheetStart(sample, header, skip !== undefined)
-    const first = rows[titles] as SheetRow
-    for (const { line } of rows.slice(0, titles))
-      this.#doubt(
-        'line-above-table',
-        line,
-        `Row ${line} stands above the table and is left out.`,
-        `Set skip of the table to ${first.line - 1} if that is right, or to 0 if not.`,
-      )
-    if (!isCertain)
-      this.#doubt(
-        'assumed-header',
-        first.line,
-        `Row ${first.line} is taken for ${hasHeader ? 'the header, but may be data' : 'data, but may be the header'}.`,
-        'Set header of the table to true or false.',
-      )
+    const [first, next, third] = rows.slice(titles) as [SheetRow, ...SheetRow[]]
+    for (const { line } of rows.slice(0, titles)) this.#lines.add('line-above-table', line)
+    if (isTable(rows.slice(0, titles))) this.#lines.add('second-table', first.line)
+    if (!isCertain) this.#lines.add('assumed-header', first.line)
+    const isIndented = (next?.cells[0]?.column ?? 0) > (third?.cells[0]?.column ?? Infinity)
+    if (header === undefined && isIndented && countsYears(textsOf(next), textsOf(third)))
+      this.#lines.add('line-of-units', next?.line ?? 0)
     this.#header = hasHeader ? first : null
     return rows.slice(titles + Number(hasHeader))
   }
@@ -136,13 +130,12 @@ export class SheetSurvey {
       this.#sums.add(texts, line)
     }
     this.#firstLine = Math.min(this.#firstLine, row.line)
-    if (this.#firstRows.length < NAMED_ROWS_MAX) this.#firstRows.push(row)
+    if (this.#firstRows.length < COMPARED_ROWS) this.#firstRows.push(row)
     this.#last = row
     return rows
   }
 
   #reportSecondHeader(rows: readonly SheetRow[]): void {
-    const textsOf = (row: SheetRow | null): string[] => row?.cells.map(({ text }) => text) ?? []
     const above = [...new Set([...this.#firstRows, this.#last])].map((row) => ({
       line: row?.line ?? 0,
       cells: textsOf(row),
@@ -152,14 +145,7 @@ export class SheetSurvey {
         mayBeHeader(row, this.#above) ||
         resemblesHeader(textsOf(row), textsOf(this.#header), above),
     )
-    if (header === undefined || this.#hasSecondHeader) return
-    this.#hasSecondHeader = true
-    this.#doubt(
-      'second-table',
-      header.line,
-      `Row ${header.line} may be a row, or the header of another table.`,
-      'Move that table to a sheet of its own, or set footer of the table to leave it out.',
-    )
+    if (header !== undefined) this.#lines.add('second-table', header.line)
   }
 
   #repeatsHeader({ cells }: SheetRow): boolean {
@@ -173,39 +159,33 @@ export class SheetSurvey {
 
   /** Call it after the last rows. */
   finish(): SurveyedSheet {
-    const footer = (this.#footnotes.at(-1)?.line ?? 0) - (this.#last?.line ?? 0)
-    for (const { line } of this.#footnotes)
-      this.#doubt(
-        'line-below-table',
-        line,
-        `Row ${line} stands below the table and is left out.`,
-        `Set footer of the table to ${footer} if that is right, or to 0 if not.`,
-      )
+    const left = this.#header?.cells[0]?.column ?? 0
+    const mayBeRow = ({ cells: [cell, other] }: SheetRow): boolean =>
+      !other && cell?.column === left && NAME.test(cell.text)
+    const kind =
+      this.#tallies.get(left)?.has('text') && this.#footnotes.every(mayBeRow)
+        ? 'total-row'
+        : 'remark'
+    for (const { line } of this.#footnotes) this.#lines.add(kind, line)
     const isOpen = this.#tallies.size > 1 && !keepsTotals(this.#settings)
-    const totals = isOpen ? this.#reportTotals(Math.max(footer, 0) + 1) : []
+    const totals = isOpen ? this.#reportTotals() : []
     const columns = this.#columns()
     this.#reportMerged(columns)
-    return { columns, notices: this.#notices, totals }
+    return {
+      columns,
+      notices: [...this.#lines.notices(this.#file, 'Row'), ...this.#notices],
+      totals,
+    }
   }
 
   /** Returns the sure totals. They are doubts too, until another pass has left them out. */
-  #reportTotals(footer: number): readonly number[] {
+  #reportTotals(): readonly number[] {
     const isEndSet = this.#settings.footer !== undefined
     const { sure, doubted } = this.#sums.finish(isEndSet)
     const isOdd = this.#last !== null && !isEndSet && mayBeTotal(this.#last, this.#above)
     const lines = new Set([...sure, ...doubted, ...(isOdd ? [this.#last?.line ?? 0] : [])])
-    for (const line of [...lines].slice(0, NAMED_ROWS_MAX))
-      this.#doubt(
-        'total-row',
-        line,
-        `Row ${line} may be a row, or a total.`,
-        `Delete it, or set footer of the table: to ${footer} for a last total, or to 0 if all are rows.`,
-      )
-    for (const line of [...this.#leftOut].slice(0, NAMED_ROWS_MAX)) {
-      const message = `Row ${line} is left out as a total, which adds up other rows.`
-      const nextStep = 'To keep such rows, set footer of the table to 0.'
-      this.#doubt('total-row', line, message, nextStep, { isDoubt: false })
-    }
+    for (const line of [...lines].sort((a, b) => a - b)) this.#lines.add('total-row', line)
+    for (const line of this.#leftOut) this.#lines.add('total-left-out', line)
     return sure
   }
 
@@ -273,4 +253,8 @@ export class SheetSurvey {
     const file = this.#file
     this.#notices.push({ kind, message, nextStep, file, line, column: null, ...more })
   }
+}
+
+function textsOf(row: SheetRow | null | undefined): string[] {
+  return row?.cells.map(({ text }) => text) ?? []
 }

@@ -250,7 +250,9 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     if (found === undefined && fields['missing_ok'] === true) return
     if (found === undefined) throw noConstraint(table, String(fields['name']))
     const users = keysTo(draft, table).filter(
-      ({ reference }) => 'pu'.includes(found.kind) && isSameList(reference.columns, found.columns),
+      ({ reference }) =>
+        'pu'.includes(found.kind) &&
+        isSameList(reference.columns.toSorted(), found.columns.toSorted()),
     )
     dropDependents(draft, users, fields, `constraint ${found.name} on table ${table.name}`)
     table.constraints = table.constraints.filter((constraint) => constraint !== found)

@@ -8,6 +8,13 @@ export function isPadded({ type }: Pick<Value, 'type'>): boolean {
   return type.name === 'text' && type.declared === 'bpchar'
 }
 
+/** Whether two texts that are equal in PostgreSQL may end with different numbers of spaces. */
+export function padsDiffer(one: Value, other: Value): boolean {
+  if (one.constant === null || other.constant === null) return false
+  if (!isPadded(one) || !isPadded(other)) return isPadded(one) || isPadded(other)
+  return new Set([one, other].flatMap(({ type }) => type.size ?? type.checkedLength ?? [])).size > 1
+}
+
 /** PostgreSQL drops the padding of a `char(n)` when it compares it, or takes it as a text. */
 export function unpadded(value: Value): Value {
   if (!isPadded(value)) return value

@@ -16,6 +16,7 @@ import {
   valueOf,
 } from '../context.ts'
 import { conditionOf } from '../expressions.ts'
+import { padsDiffer } from '../lengths.ts'
 import { hasOtherForms } from '../numerics.ts'
 import { groupKey, keyOf, orderSql, windowSql } from '../ordering.ts'
 import { isVolatile, listSql, nameSql, refusalSql } from '../sql-text.ts'
@@ -293,7 +294,11 @@ export function setOperationOf(fields: Fields, left: Query, right: Query, outer:
   })
   const operator = `${String(fields['op']).replace('SETOP_', '')}${fields['all'] === true ? ' ALL' : ''}`
   if (operator !== 'UNION ALL')
-    for (const column of columns) expectSortable(column, context, 'groups')
+    for (const [at, column] of columns.entries()) {
+      expectSortable(column, context, 'groups')
+      if (padsDiffer(left.columns[at] as Field, right.columns[at] as Field))
+        context.differs('DuckDB compares the padding of a char(n) here', 'Cast both sides to text.')
+    }
   const keys = new Keys(columns, innerScope(outer))
   const sides = [alignedWith(left, right, context), alignedWith(right, left, context)].map(sqlOf)
   // Parentheses around a long chain of unions would nest too deep for DuckDB.

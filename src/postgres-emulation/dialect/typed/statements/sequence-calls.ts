@@ -25,7 +25,8 @@ export function checkSequenceCalls(statement: unknown, { differs }: Context): vo
     differs('DuckDB may skip a setval() in a subquery', hint)
   const [, top] = unwrap(statement)
   const [, outermost] = unwrap(top['selectStmt'] ?? top['query'] ?? statement)
-  const shown = findAll(outermost['targetList'], 'ColumnRef').map(({ fields }) => lastName(fields))
+  const used = [outermost['targetList'], outermost['mergeWhenClauses']]
+  const shown = findAll(used, 'ColumnRef').map(({ fields }) => lastName(fields))
   const mayBeSkipped = ({ name, val }: Fields): boolean =>
     sequenceCallsIn(val).some((call) => nameOf(call) === 'nextval') &&
     !shown.some((each) => each === '*' || each === (name ?? columnName(val)))

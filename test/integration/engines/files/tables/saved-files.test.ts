@@ -1,5 +1,5 @@
 /** A file as people save it gives the clean file's answer, or an error that names the cause. */
-import { open } from 'node:fs/promises'
+import { appendFile, open } from 'node:fs/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-options.ts'
 import type { TableSettings } from '../../../../../src/engines/file-tables.ts'
@@ -41,12 +41,14 @@ const SAME: Record<string, string[]> = {
   'a first total': [HEADER, 'Total,,1265', A, B, C, D],
   'a total in the middle': [HEADER, A, B, 'Total,,1283', C, D],
   subtotals: [HEADER, A, B, 'North total,,1283', C, D, 'South total,,-18', 'Grand Total,,1265'],
+  'an average below a total': [HEADER, A, B, C, D, 'Total,,1265', 'Average,,316', 'Max,,1200'],
   'a total above a footnote': [HEADER, A, B, C, D, 'Summe,,1265', '', 'Source: the shop'],
 }
 const SAME_TEXTS: Record<string, string[]> = {
   'empty rows': [HEADER, A, ',,', B, C, ' , , ', D, ',,', ',,'],
   'padded footnotes': [HEADER, A, B, C, D, ',,', 'Source: the shop,,', 'All in euros,,'],
   'a footnote with a comma': [HEADER, A, B, C, D, 'Source: ONS, 2024'],
+  'a rule above a footnote': [HEADER, A, B, C, D, '__________', '© The shop'],
   'a comment': [HEADER, A, B, '# checked', C, D],
   'names of months, and dollars': [
     HEADER,
@@ -91,9 +93,20 @@ const REFUSED: Array<[string[], string, string?]> = [
   ],
 ]
 
+/** These lines are refused as a text and as a workbook. */
+const REFUSED_TABLES: Array<[string, string[]]> = [
+  ['total-row', [HEADER, A, B, C, D, 'Total 2019,,1250']],
+  ['total-row', ['name,amount', 'Shell,50', 'Total,50', 'BP,42']],
+  ['total-row', [HEADER, A, B, '', 'Cy Miller,,', 'Di Long,,']],
+  ['second-table', ['item,n', 'pen,10', 'ink,20', '', HEADER, A, B, C, D]],
+  ['second-table', ['name,amount', 'Ann,10', 'Bo,20', '', 'product,2024', 'pen,5']],
+  ['line-of-units', ['name,Sales,Sales', ',2023,2024', 'Ann,10,20', 'Bo,30,40']],
+]
+
 const LATIN = Buffer.from('id,name\n1,Ann\n2,Dvo\xf8\xe1k\n', 'latin1')
 const SETTINGS: Record<string, TableSettings> = {
   accepted: { accept: ['line-too-long'] },
+  strays: { accept: ['stray-text'] },
   kept_total: { footer: 0 },
   strict: { strict: true },
   czech: { encoding: 'windows-1250' },
@@ -137,6 +150,13 @@ describe('a file with one meaning', () => {
     ])
   })
 
+  it('may get a total and further rows later', async () => {
+    const table = await put(text(HEADER, A, B, C))
+    await rows(engine, `FROM ${table}`)
+    await appendFile(folder.at(`${table}.csv`), text('Total sales,,1218', D))
+    expect(await rows(engine, `SELECT ${ASKED} FROM ${table}`)).toEqual(CLEAN)
+  })
+
   it('keeps products with a word for a total, and repeats no header among texts', async () => {
     const sales = await put(
       text('item,n', 'Colgate Total,5', 'Bulb,9', 'Total Recall,3', 'Total,17'),
@@ -166,6 +186,11 @@ describe('a file with two meanings', () => {
     },
   )
 
+  it.each(REFUSED_TABLES)('is refused for %s, also as a workbook: %j', async (kind, lines) => {
+    for (const table of [await put(text(...lines)), await put(sheet(...lines), 'xlsx')])
+      await expect.soft(rows(engine, `FROM ${table}`)).rejects.toMatchObject(refusal(kind))
+  })
+
   it('may list Total as a category', async () => {
     const lines = Array.from({ length: 12 }, (_, at) => [
       `c${at},men,${at + 100}`,
@@ -181,6 +206,8 @@ describe('a file with two meanings', () => {
   it('is decided by the settings of its table', async () => {
     await folder.put('accepted.csv', text(HEADER, A, 'Berg, Bo,2020-04-01,83', C, D))
     await folder.put('kept_total.csv', text(HEADER, A, B, 'Total,,1283'))
+    await folder.put('strays.csv', text('name,grade,room', 'A,1,11', 'B,K,Gym', 'C,2,12', 'D,3,14'))
+    expect(await rows(engine, 'FROM strays')).toHaveLength(4)
     await folder.put('strict.csv', text('Sales report', '', HEADER, A, B))
     expect(
       await rows(engine, 'SELECT count(*) FROM accepted UNION ALL SELECT count(*) FROM kept_total'),
