@@ -643,8 +643,9 @@ describe('the data folder of 0.7.0, whose node was killed', () => {
   })
 
   it('converts dates without a setting, and refuses a column with #DIV/0! among numbers', async () => {
-    const days = 'SELECT count(*)::INTEGER AS n FROM sold WHERE day = make_date(2019, 9, 28)'
-    expect(await node.rows('products', days)).toEqual([{ n: 1 }])
+    expect(await node.rows('products', 'SELECT max(day) AS day FROM sold')).toEqual([
+      { day: '2020-04-03' },
+    ])
     await expect(node.rows('products', 'SELECT margin FROM converted')).rejects.toThrow('#DIV/0!')
   })
 
@@ -707,10 +708,9 @@ describe('the data folder of 0.8.0, whose node was killed', () => {
     expect(Number(rows[0]?.id)).toBeGreaterThan(100)
   })
 
-  it('warns of the total in the last row of the folder ledger', async () => {
-    const result = await node.query('ledger', 'SELECT sum(amount)::VARCHAR AS sum FROM costs')
-    expect(await collect(result.rows())).toHaveLength(1)
-    expect(result.warnings).toMatchObject([{ table: 'costs' }])
+  it('leaves out the total in the last row of the folder ledger', async () => {
+    const sql = 'SELECT sum(amount)::INTEGER AS sum FROM costs'
+    expect(await node.rows('ledger', sql)).toEqual([{ sum: 1600 }])
   })
 
   it('remembers that basel-b has left', async () => {

@@ -40,6 +40,7 @@ SELECT c, c = v, c = t, c > 'ab', c = d, c || '.', concat(c, '.'), length(c), oc
 SELECT max(c), min(c::char(6)), string_agg(c, ',' ORDER BY c), count(*) FILTER (WHERE c IN (SELECT v FROM codes)) FROM codes
 SELECT 'a'::char(3), lpad(12::char(5), 5, '0'), 'abc'::char, coalesce(NULL, c) = 'ab', CASE c WHEN 'ab' THEN 1 END FROM codes
 /* bound */ SELECT c = 'ab  ', c = ANY ('{"ab  ",abcd}') FROM codes
+SELECT c FROM codes UNION SELECT c FROM codes UNION SELECT NULL
 UPDATE codes SET t = c, v = d
 ALTER TABLE codes ALTER d TYPE char(3), ALTER c TYPE text
 -- JSON
@@ -60,6 +61,8 @@ SELECT upper(word), c = 'a', j::text, round(half) FROM viewed
 SELECT upper(word), c = 'a', j::text, round(half) FROM copied
 INSERT INTO copied (c, v) VALUES ('b', 'abc  ')
 -- refused
+SELECT c FROM docs INTERSECT SELECT v FROM docs
+SELECT c FROM docs UNION SELECT c::char(5) FROM docs
 SELECT id FROM viewed ORDER BY host
 SELECT id FROM copied ORDER BY j
 SELECT j, count(*) FROM docs GROUP BY j

@@ -198,20 +198,11 @@ const REASONS: Readonly<Record<string, { kind: string; reason: string }>> = {
   },
 }
 
-/** Explains why a column is text although at least half of its values look like figures. */
+/** Explains why a column is text although all its values look like figures. */
 export function textNotices(column: string, facts: ColumnFacts): TableNotice[] {
-  const { formats, figures, words, word } = facts
+  const { formats, figures, words } = facts
   const known = formats?.map((id) => REASONS[id]).find(Boolean)
-  if (figures === 0 || words > figures) return []
-  if (word !== null)
-    return [
-      about(column, {
-        kind: 'stray-text',
-        message: `Column ${column} is text because of cells such as "${word}".`,
-        nextStep: 'Correct these cells if the column should have numbers, dates or times.',
-        isDoubt: false,
-      }),
-    ]
+  if (figures === 0 || words > 0) return []
   const { reason, kind } = known ?? {
     kind: 'kept-as-text',
     reason: 'no one format of numbers, dates or times fits all its cells',

@@ -130,10 +130,7 @@ export class ColumnSurvey {
     }
     if (this.#mayBeDecimal) this.#measure(cell)
     if (!this.#mayBeWord || IS_FIGURE.test(cell)) this.#figures += times
-    else {
-      this.#words += times
-      this.#addWord(written)
-    }
+    else this.#words += times
   }
 
   /** Prepares for a scan that counts all cells again. */
@@ -143,7 +140,7 @@ export class ColumnSurvey {
     this.#bracketed = 0
   }
 
-  addTotals({ figures, words, word, whole, scale, paddedScale, leastScale }: CellTotals): void {
+  addTotals({ figures, words, whole, scale, paddedScale, leastScale }: CellTotals): void {
     this.#figures += figures
     this.#words += words
     if (word !== null) this.#addWord(word)
@@ -210,10 +207,6 @@ export class ColumnSurvey {
     if (cell.endsWith('0')) this.#paddedScale = Math.max(this.#paddedScale, scale)
     if (this.#fractions.size < FRACTIONS_MAX && cell.length <= WORD_LENGTH_MAX)
       this.#fractions.add(cell)
-  }
-
-  #addWord(word: string): void {
-    if (this.#word === null || word < this.#word) this.#word = word.slice(0, WORD_LENGTH_MAX)
   }
 
   #keep(formats: readonly CellFormat[]): void {

@@ -130,9 +130,7 @@ async function scanAll(
     return [
       `CAST(to_json(max(${of(CellKind.news)}, ${NEWS_MAX})) AS VARCHAR)`,
       `count(${of(CellKind.figure, '1')})`,
-      ...(survey.mayBeWord
-        ? [`count(${of(CellKind.word, '1')})`, `min(${of(CellKind.word)})`]
-        : ['0', 'NULL::VARCHAR']),
+      survey.mayBeWord ? `count(${of(CellKind.word, '1')})` : '0',
       ...(digits === undefined
         ? ['0', '0', '0', 'NULL::BIGINT']
         : [...digits.map((sql) => `max(${sql})`), `min(${digits[1]})`]),
@@ -147,9 +145,7 @@ async function scanAll(
   const each = totals.length / columns.length
   columns.forEach((column, at) => {
     const { cell, survey } = column
-    const [found, figures, words, word = null, whole, scale, padded, least] = answers.slice(
-      each * at,
-    )
+    const [found, figures, words, whole, scale, padded, least] = answers.slice(each * at)
     const news = (JSON.parse(found ?? 'null') as string[] | null) ?? []
     const isAll = news.length < NEWS_MAX
     for (const value of news) survey.add(value, isAll ? 1 : 0)
@@ -159,10 +155,9 @@ async function scanAll(
       return
     }
     if (!isAll) unread.push({ ...column, kind })
-    const counts = { figures: Number(figures), words: Number(words) }
     survey.addTotals({
-      ...counts,
-      word,
+      figures: Number(figures),
+      words: Number(words),
       whole: Number(whole),
       scale: Number(scale),
       paddedScale: Number(padded),

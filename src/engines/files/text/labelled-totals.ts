@@ -65,10 +65,13 @@ export function judgeLabelled(rows: readonly LabelledRow[], all: Tallies, count:
   const data = [...all]
   for (const { numbers } of rows.filter((row, at) => !row.isPlain && !addsUp(row, at)))
     for (const [column, number] of numbers) data[column] = plus(data[column] ?? NO_NUMBERS, number)
+  const isRoundSum = (row: LabelledRow): boolean =>
+    equalDigits(row, [], all, 3) > 0 && row.numbers.every(([, both]) => both.some((n) => n >= 100))
   const sure = rows.filter((row, at) =>
     row.isPlain
       ? addsUp(row, at) || equalDigits(row, [], data, 1) > 0
-      : addsUp(row, at) && (mostAddUp ? agreed >= DIGITS_MIN : exceeds(at, DIGITS_ALONE_MIN)),
+      : addsUp(row, at) &&
+        (mostAddUp ? agreed >= DIGITS_MIN || isRoundSum(row) : exceeds(at, DIGITS_ALONE_MIN)),
   )
   const isCategory =
     sure.length >= Math.max(CATEGORY_ROWS_MIN, count * CATEGORY_SHARE_MIN) &&

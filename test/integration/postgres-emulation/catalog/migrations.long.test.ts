@@ -118,6 +118,9 @@ const SCRIPTS: Readonly<Record<string, readonly Step[]>> = {
     ['COMMIT', '23503 late'],
     ['DELETE FROM p WHERE id = 1; SELECT d FROM c', '2'],
     ['DROP TABLE p', '2BP01'],
+    `CREATE TABLE pairs (a int, b int, PRIMARY KEY (a, b));
+      CREATE TABLE turned (a int, b int, FOREIGN KEY (b, a) REFERENCES pairs (b, a))`,
+    ['ALTER TABLE pairs DROP CONSTRAINT pairs_pkey', '2BP01'],
     'ALTER TABLE c DROP CONSTRAINT late; INSERT INTO c (d) VALUES (9)',
   ],
   'keeps the columns and tables of views, and the checks of enums': [

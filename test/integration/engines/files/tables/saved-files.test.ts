@@ -161,6 +161,10 @@ describe('a file with one meaning', () => {
     const sales = await put(
       text('item,n', 'Colgate Total,5', 'Bulb,9', 'Total Recall,3', 'Total,17'),
     )
+    const costs = await put(
+      text('item,n', 'rent,1200', 'power,310', 'gas,90', 'Account Total,1600'),
+    )
+    expect(await rows(engine, `FROM ${costs}`)).toHaveLength(3)
     const texts = await put(text('name,city', 'Ann,Oslo', 'name,city', '', 'Bo,Rome'))
     expect(
       await rows(
