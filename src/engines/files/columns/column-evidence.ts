@@ -31,8 +31,6 @@ export interface ColumnFacts {
   readonly figures: number
   /** Number of the other values. */
   readonly words: number
-  /** The start of the word that sorts first. */
-  readonly word: string | null
   /** Whether one of the table's files has two readings when it is taken alone. */
   readonly hasOpenFile?: true
 }
@@ -58,7 +56,6 @@ export function mergeEvidence(a: ColumnEvidence, b: ColumnEvidence): ColumnEvide
     examples: mergeExamples(a.examples, b.examples, isText),
     figures: a.figures + b.figures,
     words: a.words + b.words,
-    word: a.word === null || (b.word !== null && b.word < a.word) ? b.word : a.word,
     ...((a.hasOpenFile ?? b.hasOpenFile) ? { hasOpenFile: true } : {}),
   }
 }

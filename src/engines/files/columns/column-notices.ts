@@ -19,11 +19,7 @@ const SET_DECIMAL = 'Set decimal of the table to the sign before the decimals: .
 /** Reports a column that stays text because two readings fit. */
 export function openNotice(column: string, question: OpenQuestion): TableNotice {
   const doubt = (kind: string, reason: string, nextStep: string): TableNotice =>
-    about(column, {
-      kind,
-      message: `Column ${column} stays text: ${reason}.`,
-      nextStep,
-    })
+    about(column, { kind, message: `Column ${column} stays text: ${reason}.`, nextStep })
   if (question === 'code')
     return doubt(
       'ambiguous-numbers',

@@ -30,7 +30,6 @@ export const CellKind = { mark: 0, figure: 1, word: 2, news: 3 } as const
 export interface CellTotals {
   readonly figures: number
   readonly words: number
-  readonly word: string | null
   readonly whole: number
   readonly scale: number
   readonly paddedScale: number
@@ -59,7 +58,6 @@ export class ColumnSurvey {
   #twins: readonly string[] | null = null
   #figures = 0
   #words = 0
-  #word: string | null = null
 
   constructor(formats: readonly CellFormat[]) {
     this.#formats = formats.filter(({ isCut }) => isCut !== true)
@@ -85,7 +83,6 @@ export class ColumnSurvey {
       },
       figures: this.#figures,
       words: this.#words,
-      word: this.#word,
     }
   }
 
@@ -143,7 +140,6 @@ export class ColumnSurvey {
   addTotals({ figures, words, whole, scale, paddedScale, leastScale }: CellTotals): void {
     this.#figures += figures
     this.#words += words
-    if (word !== null) this.#addWord(word)
     this.#whole = Math.max(this.#whole, whole)
     this.#scale = Math.max(this.#scale, scale)
     this.#paddedScale = Math.max(this.#paddedScale, paddedScale)

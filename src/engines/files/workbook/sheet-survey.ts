@@ -198,14 +198,16 @@ export class SheetSurvey {
       const range = tall ?? inTable.find(({ left, right }) => left === column && right > left)
       if (range === undefined || this.#leftOut.has(range.top)) continue
       const { top, bottom, left, right } = range
-      this.#doubt(
-        'merged-values',
-        top,
-        `Column ${name} has merged cells such as ${cellReference(top, left)}:${cellReference(bottom, right)}, of which only the first has the value.`,
-        'If the value holds for all of them, unmerge the cells in Excel and fill each.',
+      this.#notices.push({
+        kind: 'merged-values',
+        message: `Column ${name} has merged cells such as ${cellReference(top, left)}:${cellReference(bottom, right)}, of which only the first has the value.`,
+        nextStep: 'If the value holds for all of them, unmerge the cells in Excel and fill each.',
+        file: this.#file,
+        line: top,
+        column: name,
         // Cells that are merged along a row mostly give a long text more room.
-        { column: name, ...(tall === undefined && { isDoubt: false }) },
-      )
+        ...(tall === undefined && { isDoubt: false }),
+      })
     }
   }
 
@@ -235,23 +237,10 @@ export class SheetSurvey {
     const line = Math.min(...tallies.map(({ line }) => line))
     const others = tallies.reduce((sum, { count }) => sum + count, -1)
     const more = others === 0 ? '' : ` So are ${others} cells below it.`
-    this.#doubt(
-      'cell-beside-table',
-      line,
-      `Cell ${cellReference(line, column)} stands beside the table and is left out.${more}`,
-      'If it belongs to the table, give its column a name in the header.',
-    )
-  }
-
-  #doubt(
-    kind: string,
-    line: number,
-    message: string,
-    nextStep: string,
-    more: Partial<TableNotice> = {},
-  ): void {
+    const message = `Cell ${cellReference(line, column)} stands beside the table and is left out.${more}`
+    const nextStep = 'If it belongs to the table, give its column a name in the header.'
     const file = this.#file
-    this.#notices.push({ kind, message, nextStep, file, line, column: null, ...more })
+    this.#notices.push({ kind: 'cell-beside-table', message, nextStep, file, line, column: null })
   }
 }
 

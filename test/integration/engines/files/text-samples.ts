@@ -168,7 +168,6 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
     text: `a\n${'1\n'.repeat(300)}soon\n`,
     columns: 'a VARCHAR',
     rows: [...Array.from({ length: 300 }, () => '1'), 'soon'],
-    notices: ['stray-text'],
   },
   {
     of: 'a column without name and values',
