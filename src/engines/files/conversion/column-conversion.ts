@@ -54,7 +54,7 @@ const TALLIES_MAX = 256
 const NO_DATE = /^-?\d+$|^\+|[\p{Sc}%]/u
 /** These sort and compare rightly as text, as other codes do. */
 const PERIOD_CODE = /^\d{4}[-/M]\d\d$|Q\d/
-/** A leading zero, a phone number, a long postal code, or a time with more digits than a type keeps. */
+/** A leading zero, a phone number, a long postal code, or a time with too many digits. */
 const SURE_CODE = /^0\d[\w -]*$|^\+[\d ]{7,}$|^\d{3,}-\d{4}$|:\d\d\.\d{7}/
 /** Such as `A/5 21171`, `12b`, `10-19` and `1.2.3`. */
 const CODE = /^\p{Lu}\P{Ll}*\d|^\d+ ?[a-dA-D]$|^\(?\d+(?:\)? ?-\d+|(?:[ ./)-]+\d+){2,})$/u

@@ -29,7 +29,7 @@ const FILLED_MIN = 2
 const REMARKS_MAX = 100
 /** A possible header is compared with so many first rows, and with the row above it. */
 const COMPARED_ROWS = 20
-const SENTENCE = /(?:\S+ +){3}/
+const SENTENCE = /^ *(?:[^ ]+ +){3}/
 
 interface Placed {
   readonly record: TextRecord
@@ -217,7 +217,7 @@ export class TableRows {
     this.#last = placed
   }
 
-  /** Whether a short line ends like a whole one, and its numbers or dates show that none has moved. */
+  /** Whether a short line ends like a whole one, and its numbers and dates are in place. */
   #lacksOnlyTexts({ cells, isUnended }: TextRecord): boolean {
     const last = this.#layout.formats.findLastIndex((formats) => formats !== null)
     return !isUnended && this.#places === null && last > 0 && Boolean(cells[last])

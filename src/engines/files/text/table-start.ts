@@ -251,7 +251,7 @@ function stepsOf(numbers: readonly string[]): number[] {
   return numbers.slice(1).map((number, index) => Number(number) - Number(numbers[index]))
 }
 
-/** Whether a record is a row of units or years, such as `,kg,€`, between the header and the data. */
+/** Whether a record is a row of units or years, such as `,kg,€`, below the header. */
 function isUnits({ cells }: TextRecord, below: readonly TextRecord[]): boolean {
   const isUnit = (cell: string): boolean => hasValue(cell) && /^[^0-9]{1,12}$/.test(cell)
   if (cells[0] === '' && below[0]?.cells[0] && countsYears(cells, below[0].cells)) return true

@@ -143,8 +143,6 @@ const CASES: Case[] = [
 /** `kinds` are those of the notices, with ! for a doubt. */
 type Notices = [cells: string[], kinds: string, settings?: TableSettings]
 
-const upTo = (last: number): string[] => Array.from({ length: last }, (_, at) => String(at + 1))
-
 const NOTICES: Notices[] = [
   [['1.250', '0.125'], ''],
   [['1.250'], ''],

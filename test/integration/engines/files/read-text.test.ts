@@ -134,12 +134,13 @@ it('names a line of a long file whose surplus cell is empty', async () => {
 })
 
 it.each([
-  ['a,12.5\n', 'All,1000000'],
-  ['a,12.5\nb,-2.5\n', 'Account Total,800000'],
-])('finds the total of a long file of %j', async (lines, total) => {
+  ['a,12.5\n', 'All,1000000', 80_001],
+  ['a,12.5\nb,-2.5\n', 'Account Total,800000', 160_000],
+])('finds the total of a long file of %j', async (lines, total, rows) => {
   const reader = await TextReader.open()
   const file = await reader.put('a.csv', `name,amount\n${lines.repeat(80_000)}${total}\n`)
   const { table } = await reader.read([file])
   await reader.close()
-  expect(table.notices.filter(isRefusal)).toMatchObject([{ kind: 'total-row' }])
+  expect(table).toMatchObject({ rows, notices: [{ kind: 'total-row' }] })
+  expect(table.notices.some(isRefusal)).toBe(total.startsWith('All'))
 })
