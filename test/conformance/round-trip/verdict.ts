@@ -48,17 +48,16 @@ export function silentDifference(written: WrittenFile, read: ReadFile): string |
   const compared = [...names.keys()].filter((index) =>
     doubts.every(({ column, line }) => column !== names[index] || line === damage?.line),
   )
-  const rows = [...written.rows]
-  const readRows = [...read.rows]
-  if (damage !== null && damage.row !== null) {
-    readRows.splice(damage.row, Number(readRows.length === rows.length))
-    rows.splice(damage.row, 1)
-  }
   // A line without values may be a row of nulls or nothing. A notice must name it.
   const isEmptyNamed = read.notices.some(({ kind }) => kind === 'line-below-table')
-  const lastEmpty = (): number => rows.findLastIndex((row) => row.join('') === '')
-  while (isEmptyNamed && rows.length > readRows.length && lastEmpty() !== -1)
-    rows.splice(lastEmpty(), 1)
+  const isKept = (row: Row): boolean => !isEmptyNamed || row.join('') !== ''
+  const [rows, readRows] = [written.rows.filter(isKept), read.rows.filter(isKept)]
+  if (damage !== null && damage.row !== null) {
+    const at = written.rows.slice(0, damage.row).filter(isKept).length
+    const count = Number(isKept(written.rows[damage.row] ?? []))
+    readRows.splice(at, Number(readRows.length > rows.length - count))
+    rows.splice(at, count)
+  }
   if (rows.length !== readRows.length) return `${rows.length} rows came back as ${readRows.length}`
   for (const index of compared) {
     const kind = kinds[index] as Kind

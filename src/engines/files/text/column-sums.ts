@@ -163,7 +163,10 @@ export class ColumnSums {
     }
     const isFull = filled.length >= this.#columns.filter(Boolean).length
     const above = this.#columns.map(({ unlabelled }) => unlabelled)
-    this.#labelled.push({ line, numbers, isPlain, isFull, above })
+    const isSmall = numbers.every(([at, readings]) =>
+      readings.some((n, sign) => Math.abs(n) < (this.#columns[at]?.largest[sign] ?? 0)),
+    )
+    this.#labelled.push({ line, numbers, isPlain, isSmall, isFull, above })
     return true
   }
 

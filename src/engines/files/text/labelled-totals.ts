@@ -19,6 +19,8 @@ export interface LabelledRow {
   readonly numbers: ReadonlyArray<readonly [number, Readings]>
   /** Whether it has only the word and numbers. Other labels may name a product or a firm. */
   readonly isPlain: boolean
+  /** Whether each of its numbers is smaller than one above it, unlike a sum of those rows. */
+  readonly isSmall: boolean
   /** Whether it leaves no cell empty. */
   readonly isFull: boolean
   /** The rows without a label that stand above it. */
@@ -82,7 +84,7 @@ export function judgeLabelled(rows: readonly LabelledRow[], all: Tallies, count:
   const areChance = sure.every((row) => isChance(row))
   const lines = new Set(isCategory || areChance ? [] : sure.map(({ line }) => line))
   const mayBeTotal = (row: LabelledRow, at: number): boolean =>
-    row.isPlain || addsUp(row, at) || nearsSum(row, all)
+    (row.isPlain && !(row.isFull && row.isSmall)) || addsUp(row, at) || nearsSum(row, all)
   const doubted = rows.filter((row, at) => !lines.has(row.line) && mayBeTotal(row, at))
   return { sure: [...lines], doubted: doubted.map(({ line }) => line) }
 }

@@ -165,6 +165,8 @@ describe('a file with one meaning', () => {
       text('item,n', 'rent,1200', 'power,310', 'gas,90', 'Account Total,1600'),
     )
     expect(await rows(engine, `FROM ${costs}`)).toHaveLength(3)
+    const fuel = await put(text('firm,litres', 'Shell,40', 'Total,35', 'Aral,20', 'Esso,31'))
+    expect(await rows(engine, `FROM ${fuel}`)).toHaveLength(4)
     const texts = await put(text('name,city', 'Ann,Oslo', 'name,city', '', 'Bo,Rome'))
     expect(
       await rows(
