@@ -39,10 +39,11 @@ describe('the comparison of results', () => {
       result(TEXT, 'a'),
       result(TEXT, 'b'),
       { ...result(TEXT, 'b'), warnings: ['differs'] },
+      { ...result(TEXT, 'a'), warnings: ['unusual'] },
       { code: '0A000', message: '' },
       { code: '42601', message: '' },
     ]
     const outcomes = answers.map((answer) => verdictOf('', result(TEXT, 'a'), answer).outcome)
-    expect(outcomes).toEqual(['equal', 'silent', 'warned', 'refused', 'failed'])
+    expect(outcomes).toEqual(['equal', 'silent', 'silent', 'warned', 'refused', 'failed'])
   })
 })

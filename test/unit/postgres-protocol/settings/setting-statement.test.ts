@@ -79,7 +79,7 @@ it('pins no session for the spelling of a constant name', () => {
       expect(marksOf(sql), sql).toMatchObject({ pins: false, settingNames: ['reedbase.after'] })
 })
 
-it('follows a call beside one that it can only warn of', () => {
+it('fails a call with a parameter for a setting that it lacks', () => {
   const settings = new SessionSettings({
     login: { database: 'sales', user: 'ann', settings: new Map() },
     node: 'db1',
@@ -87,6 +87,5 @@ it('follows a call beside one that it can only warn of', () => {
   })
   const sql =
     "SELECT set_config('unknown', $1, false), set_config('reedbase.consistency', $1, false)"
-  expect(settings.handle(sql, () => 'strong')?.warnings).toHaveLength(1)
-  expect(settings.get('reedbase.consistency')).toBe('strong')
+  expect(() => settings.handle(sql, () => 'strong')).toThrow('parameter "unknown"')
 })
