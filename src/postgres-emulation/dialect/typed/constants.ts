@@ -1,4 +1,5 @@
 /** Reads constants and parameters as PostgreSQL does, once their type is known. */
+import { parseJson } from '../../../base/json-fields.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import { engineLiteral, engineParameter, jsonbText, plainNumeric } from '../../encoding/literals.ts'
@@ -22,6 +23,7 @@ import {
   INT8,
   isArray,
   isInteger,
+  isJson,
   isNestedList,
   isOffered,
   itemOf,
@@ -73,7 +75,7 @@ export function readAs(value: Value, wanted: SqlType, context: Context): Value {
     return read(value, wanted, context)
   } catch (error) {
     const isInvalid = error instanceof SessionError && /^22(?:P02|007)$/.test(error.code)
-    if (!isInvalid) throw error
+    if (!isInvalid || isJson(wanted)) throw error
     if (itemOf(wanted).name === 'numeric') throw new NotPostgres(error.message)
     if (isInteger(itemOf(wanted))) checkWhole(value.constant?.text ?? '')
     // PostgreSQL refuses this text, so it may be in DuckDB's own form, as '[1, 2]' is.
@@ -172,6 +174,7 @@ export function flatItems(text: string): Array<string | null> {
 
 function canonicalText(text: string, { name }: SqlType): string {
   if (name === 'numeric') return plainNumeric(text)
+  if (name === 'json' && parseJson(text) === undefined) throw wrongSyntax('json', text)
   return name === 'jsonb' ? jsonbText(text) : text
 }
 

@@ -120,6 +120,8 @@ const SCRIPTS: Readonly<Record<string, readonly Step[]>> = {
     ['DROP TABLE p', '2BP01'],
     `CREATE TABLE pairs (a int, b int, PRIMARY KEY (a, b));
       CREATE TABLE turned (a int, b int, FOREIGN KEY (b, a) REFERENCES pairs (b, a))`,
+    'ALTER TABLE pairs ADD note jsonb',
+    [`INSERT INTO pairs VALUES (1, 1, '{"a": NaN}')`, '22P02'],
     ['ALTER TABLE pairs DROP CONSTRAINT pairs_pkey', '2BP01'],
     'ALTER TABLE c DROP CONSTRAINT late; INSERT INTO c (d) VALUES (9)',
   ],
