@@ -83,7 +83,7 @@ describe('rdb start', () => {
     },
   )
 
-  it('warns in the background that nobody answers, and doctor names strict tables', async () => {
+  it('warns in the background that nobody answers, and doctor names refused tables', async () => {
     const rdb = (...args: string[]) => runRdb([...args, '--data-dir', 'lone'], { cwd: mesh.folder })
     await writeFile(join(mesh.folder, 'flags.csv'), 'id,on\n1,true\n2,false\n3,ture\n')
     const ports = [
@@ -94,11 +94,11 @@ describe('rdb start', () => {
       '--join',
       `127.0.0.1:${await freePort()}`,
     ]
-    const started = await rdb('start', 'shop=flags.csv,strict=true', '--background', ...ports)
+    const started = await rdb('start', 'shop=flags.csv', '--background', ...ports)
     const checked = await rdb('doctor', '--json')
     await rdb('stop')
     expect.soft(started.stderr).toMatch(/runs alone.*--join/s)
-    expect(checked.stdout).toContain('strict refuses queries of shop because of doubts about flags')
+    expect(checked.stdout).toContain('doubts fail queries of flags in shop')
   })
 
   it('refuses a database whose path does not exist', async () => {
