@@ -151,7 +151,10 @@ export class FolderCapture implements Capture {
     const { layout } = this.#deps
     const { size, hashes } = before.entry
     const { path, entry } = version
-    if (!OF_LINES.test(name) || path === null || entry.size <= size) return
+    if (!OF_LINES.test(name) || path === null) return
+    // The last read may have seen lines that came after its scan.
+    if (isSameEntry(entry, before.entry)) this.#confirmed.add(version)
+    if (entry.size <= size) return
     if (version.inode !== before.inode) return
     const last = hashes.length - 1
     const end = size === 0 ? null : await readFrom(path, blockRange(layout, name, size, last))
