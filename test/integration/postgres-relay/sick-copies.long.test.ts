@@ -14,15 +14,23 @@ import { postgresBin, TestServer } from '../../support/processes/postgres.ts'
 
 const PLAIN_READ = 'SELECT inet_server_port() AS port FROM items'
 const READ = `${PLAIN_READ} WHERE is_well()`
-/** A server fails each read with the SQLSTATE that its `syslog_ident` names. */
+/**
+ * A server fails each read with the SQLSTATE that its `syslog_ident` names. A RAISE would count as
+ * the statement's own error, so the error comes back through C code.
+ */
 const SCHEMA = `CREATE TABLE items AS SELECT 1 AS id;
   CREATE TABLE noise (n int);
   CREATE SEQUENCE tries;
   CREATE TABLE visits (id serial);
+  CREATE FUNCTION relay(text, text) RETURNS text STABLE LANGUAGE c AS 'dblink', 'dblink_exec';
   CREATE FUNCTION is_well() RETURNS bool STABLE LANGUAGE plpgsql AS $$
     BEGIN
       IF current_setting('syslog_ident') = 'postgres' THEN RETURN true; END IF;
-      RAISE 'sick' USING ERRCODE = current_setting('syslog_ident');
+      RETURN relay(
+        'host=127.0.0.1 user=mesh dbname=postgres port=' || inet_server_port(),
+        format('DO $do$ BEGIN RAISE %L USING ERRCODE = %L; END $do$', 'sick',
+          current_setting('syslog_ident'))
+      ) = '';
     END$$;
   CREATE FUNCTION or_zero() RETURNS int STABLE LANGUAGE plpgsql AS $$
     BEGIN RETURN (SELECT id FROM items); EXCEPTION WHEN query_canceled THEN RETURN 0; END$$;
