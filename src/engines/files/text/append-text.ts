@@ -123,7 +123,7 @@ async function readLines(
   async function* chunks(): AsyncGenerator<TextChunk> {
     for await (const chunk of readChunks(bytes, range, signal)) {
       needsAllRows ||= refused?.test(chunk.text) === true
-      // In a short text, a copy that reads it anew would find a total with any label.
+      // A follower reads a short text whole, and finds totals with any label. So must this node.
       needsAllRows ||= bytes.size < DIRECT_BYTES_MIN && STEM.test(chunk.text)
       yield chunk
     }

@@ -79,9 +79,10 @@ export function judgeLabelled(rows: readonly LabelledRow[], all: Tallies, count:
     sure.length >= Math.max(CATEGORY_ROWS_MIN, count * CATEGORY_SHARE_MIN) &&
     sure.every(({ isFull }) => isFull)
   // A firm or a category named Total can equal the one row beside it.
-  const isChance = (row: LabelledRow, at = rows.indexOf(row)): boolean =>
+  const isChance = (row: LabelledRow, at: number): boolean =>
     row.isFull && digits[at] !== 0 && digitsOf(row, at, 2) + equalDigits(row, [], all, 1) === 0
-  const areChance = sure.every((row) => isChance(row))
+  const sureRows = new Set(sure)
+  const areChance = rows.every((row, at) => !sureRows.has(row) || isChance(row, at))
   const lines = new Set(isCategory || areChance ? [] : sure.map(({ line }) => line))
   const mayBeTotal = (row: LabelledRow, at: number): boolean =>
     (row.isPlain && !(row.isFull && row.isSmall)) || addsUp(row, at) || nearsSum(row, all)

@@ -5,7 +5,7 @@ import type { TextRecord } from './text-records.ts'
 const COMMENT = /^(?:#|--|\/\/|```|___|===)/
 const NOTE = /^(?:[*†©(]|(?:sources?|notes?|quelle|hinweis|fuente|fonte|nota|bron)\b.*:)/i
 
-/** The first cell of a row whose other values are missing could be this text. */
+/** Matches a name such as `Cy Miller`, which may begin a row and need not be a remark. */
 export const NAME = /^\p{Lu}\p{Ll}[\p{L}'-]*(?: \p{Lu}[\p{L}'.-]*){0,2}$/u
 
 export function isComment({ cells: [first = ''], quotes }: TextRecord): boolean {

@@ -56,7 +56,7 @@ const COPY_ESCAPES: Readonly<Record<string, string>> = {
   '\\': '\\',
 }
 
-/** Where the comma is the decimal sign, spreadsheets separate cells by semicolons or tabs. */
+/** Spreadsheets separate cells by semicolons or tabs if the comma is the decimal sign. */
 export function allowsDecimalCommas({ delimiter }: Dialect): boolean {
   return delimiter === ';' || delimiter === '\t'
 }

@@ -33,7 +33,7 @@ export function isOnlyTotal(cell: string): boolean {
   return ONLY.test(cell)
 }
 
-/** Whether a cell names another figure about all rows. It is one only right below a total. */
+/** Whether a cell is a word such as `Average`. Its row is left out only right below a total. */
 export function isSummary(cell: string | null | undefined): boolean {
   return SUMMARY.test(cell ?? '')
 }

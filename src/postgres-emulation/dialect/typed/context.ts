@@ -78,7 +78,7 @@ export interface Context extends Environment {
   readonly witnessed: Set<string>
   /** The aliases in FROM whose intervals a subquery reads: see outer-intervals.ts. */
   readonly correlated: Set<string>
-  /** What DuckDB does not keep of the columns of a new table. */
+  /** The facts about a new table's columns that DuckDB does not store. */
   readonly notes: Array<TableRecord['columns'][number]>
   /** Refuses the statement, unless it turns out to be DuckDB's own SQL. */
   readonly differs: Report
